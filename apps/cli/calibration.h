@@ -18,7 +18,7 @@ std::optional<double> read_calibration(const std::string& path, const Job& job);
 // Keeps the entries of other jobs.
 void write_calibration(const std::string& path, const Job& job, double ns_per_example);
 
-// From the summary of a real run: training time without waits, divided by examples.
+// Reads the summary.json of a real run, and returns its training time per example without waits.
 double ns_per_example_of(const std::string& summary_path);
 
 }  // namespace hemiola

@@ -18,6 +18,8 @@
 
 namespace hemiola {
 
+// The subcommands. `node`, `remote_wrapper` and `serve_membership` are internal: Hemiola uses them
+// to start its own processes.
 enum class Verb : uint8_t {
   train,
   run,
@@ -37,7 +39,8 @@ enum class Verb : uint8_t {
   runs
 };
 
-// For Verb::join and Verb::leave: a number of nodes, or which ones.
+// For Verb::join and Verb::leave, which add nodes to a running job and remove them: how many nodes,
+// or which ones.
 struct NodesOptions {
   uint32_t count = 1;
   std::vector<uint32_t> nodes;
@@ -50,12 +53,13 @@ struct Command {
   std::string model;                   // for Verb::options; empty: all models
   bool all_options = false;            // for Verb::options: also the uncommon settings
   std::vector<std::string> overrides;  // "key=value"
-  // The folder, the checkpoint to resume, the output, faults and the simulated world. Its
-  // ns_per_example is 0 unless it was given.
+  // The run's folder, the checkpoint to resume, the output, injected faults and the simulator's
+  // settings. Its ns_per_example is 0 unless it was given.
   Config config{.simulation = {.ns_per_example = 0}};
   std::string calibration = "runs/calibration.json";
   Duration tuning_time = seconds(600);
-  // Has `command` for Verb::run and Verb::remote_wrapper. `program` is empty unless it was named.
+  // How to start the nodes. Its `command` is set for Verb::run and Verb::remote_wrapper, and its
+  // `program` is empty unless the user has named one.
   LaunchOptions launching;
   NodesOptions nodes;
   DataSetOptions data;

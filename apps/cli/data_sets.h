@@ -17,7 +17,7 @@ struct DataSetOptions {
 };
 
 // Writes the data set to its folder and returns a description. Throws Error for an unknown name
-// (with the nearest one), or if this machine lacks the files.
+// (and suggests the most similar one), or if this machine lacks the files.
 std::string make_data_set(const DataSetOptions& options);
 
 }  // namespace hemiola

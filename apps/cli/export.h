@@ -1,4 +1,4 @@
-// `hemiola export`: converts the tables of a saved model to other formats.
+// `hemiola export`: converts the tables (parameter matrices) of a saved model to other formats.
 #pragma once
 
 #include <ostream>

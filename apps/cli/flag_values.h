@@ -11,13 +11,13 @@ namespace hemiola {
 
 // "50us", "1.5ms", "2s", "40ns". Throws Error that names the flag.
 Duration parse_duration(const std::string& text, const std::string& flag);
-// What people wait for: "30s", "10m", "2h".
+// A longer duration, in seconds, minutes or hours: "30s", "10m", "2h".
 Duration parse_wait(const std::string& text, const std::string& flag);
 // As nanoseconds with a fraction: "0.4ns".
 double parse_nanoseconds(const std::string& text, const std::string& flag);
 // Returns bytes per second. Reads bits ("10Gbit", "100Mbit") and bytes ("1.25GB").
 double parse_bandwidth(const std::string& text, const std::string& flag);
-// "2:100": node 2, step 100, counted from 1.
+// Where to inject an exception. "2:100" is node 2 in step 100; steps are counted from 1.
 std::pair<uint32_t, uint64_t> parse_throw(const std::string& text, const std::string& flag);
 // "3:2s": node 3, after 2 seconds.
 std::pair<uint32_t, Duration> parse_node_time(const std::string& text, const std::string& flag);

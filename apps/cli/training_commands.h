@@ -1,5 +1,6 @@
-// The commands that train: `train`, `sim`, `calibrate` and `tune`, and those about a running job.
-// Each returns the program's exit code, or throws Error.
+// The subcommands of `hemiola` that train, or that control a running job. `sim` trains in the
+// simulator, `calibrate` measures this machine's speed for it, and `tune` searches for good
+// settings. Each returns the program's exit code, or throws Error.
 #pragma once
 
 #include "cli/command_line.h"
@@ -13,11 +14,12 @@ int sim_command(const JobText& text, const Command& command);
 int calibrate_command(JobText text, const Command& command);
 int tune_command(const JobText& text, const Command& command, const FileJob* file);
 
-// `hemiola run`: supervises a user's program.
+// `hemiola run`: starts a user's program once per node, and restarts those that fail.
 int run_command(const Command& command);
-// `hemiola node`: trains as one node of the job that the supervisor describes.
+// `hemiola node`: trains as one node of the job that the supervisor (the process that has started
+// this one) describes.
 int node_command();
-// `hemiola join` and `hemiola leave`.
+// `hemiola join` and `hemiola leave`: add nodes to a running job, or remove them.
 int resize_command(const Command& command);
 
 }  // namespace hemiola

@@ -11,9 +11,10 @@
 
 namespace hemiola {
 
-// Whether to hold out the example whose content has this hash and which is at this position in the
-// file. The choice depends on the content, so an example that was held out once is also held out in
-// later versions of the data, wherever it appears.
+// Whether to hold out an example, given its position in the file (`place`) and a hash of its
+// `content`. About the fraction `share` of all examples is held out. The choice depends on the
+// content, so an example that was held out once is also held out in later versions of the data,
+// wherever it appears.
 inline bool is_held_out(uint64_t place, uint64_t content, double share) {
   // The first examples are always trained on, however small the file.
   constexpr uint64_t kStay = 10;
@@ -29,6 +30,7 @@ inline std::vector<uint64_t> hashes_of(const Dictionary& names) {
   return hashes;
 }
 
+// What measured_text() returns if nothing is held out.
 inline constexpr const char* kOnTraining = "the training data";
 
 // Describes the data on which a model is evaluated, such as "9.9 k held-out ratings".

@@ -14,13 +14,14 @@ struct MemoryData {
   MemoryData() = default;
   MemoryData(const MemoryData&) = delete;
 
-  // For mf and ranking: all are in ratings.train, with the rows that `users` and `items` give.
+  // For matrix factorisation and ranking models. Put all ratings into ratings.train, and use
+  // `users` and `items` to convert their ids to row numbers.
   RatingsSplit ratings;
   IdColumn users{ratings.train.user, ratings.test.user, ratings.user_names};
   IdColumn items{ratings.train.item, ratings.test.item, ratings.item_names};
 
-  Corpus text;             // for word2vec, by add_sentence()
-  ExampleArrays examples;  // for the softmax loss; they must not change until the job is over
+  Corpus text;             // for word2vec; fill it with add_sentence()
+  ExampleArrays examples;  // for the softmax loss; must not change until the job is over
 };
 
 }  // namespace hemiola

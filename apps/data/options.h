@@ -17,29 +17,33 @@ enum class DataForm : uint8_t { ratings, examples, triples, text, images, number
 struct MemoryData;
 
 struct DataOptions {
+  // The file format. `table` is a CSV file or similar with a label; `bow` is bags of words.
   enum class Kind : uint8_t { synthetic, ratings, libsvm, triples, text, images, table, bow };
   enum class Generator : uint8_t { ratings, clicks, sparse, lasso, numbers };
 
   Kind kind = Kind::synthetic;
-  Generator generator = Generator::ratings;  // of synthetic data
-  std::string train, valid, test;            // files
+  Generator generator = Generator::ratings;  // used if `kind` is synthetic
+  std::string train, valid, test;            // paths of the files
   std::string source;                  // where to download the files; shown if they are missing
-  ColumnNames columns;                 // of files with columns
+  ColumnNames columns;                 // which column holds what, as in a CSV file
   std::shared_ptr<MemoryData> memory;  // if set, it is used instead of the file `train`
-  bool skip_bad = false;
+  bool skip_bad = false;               // skip malformed lines instead of failing
   double hold_out = 0.1;               // the fraction held out for testing if there is no test file
-  std::string cache = "runs/.packed";  // the folder of data caches; empty disables caching
+  std::string cache = "runs/.packed";  // where parsed data are cached; empty disables caching
   uint32_t memory_mb = 0;              // limit on the resident part of caches; 0 for no limit
 };
 
+// Registers the fields of `o` as settings that a job can set.
 void declare(Settings& s, DataOptions& o);
 
 const char* name_of(DataForm form);
+// Whether the data that `o` describes are of this type.
 bool has_form(const DataOptions& o, DataForm form);
 // Whether there is a generator for this type of data.
 bool can_be_generated(DataForm form);
 // Sets the defaults for data.kind and data.generator: data are read if a file is named, and
-// otherwise generated if possible.
+// otherwise generated if possible. The last two arguments say which of these settings the user has
+// set.
 void choose_source(DataOptions& o, DataForm form, bool kind_is_named, bool generator_is_named);
 
 }  // namespace hemiola

@@ -14,9 +14,10 @@ namespace hemiola {
 // Tells a job file from a data file by its name or its first line.
 bool is_job_file(const std::string& path);
 
+// The inferred settings, with two texts to show to the user.
 struct FileJob {
   JobText text;
-  std::string said;      // "a.csv holds ratings: user_id, isbn, stars\n"
+  std::string said;      // what was detected: "a.csv holds ratings: user_id, isbn, stars\n"
   std::string question;  // options of `hemiola predict` that fit the data: "--user 196"
 };
 

@@ -43,17 +43,18 @@ struct Job {
 
 // Throws Error for an unknown key, an impossible value, or settings that contradict each other.
 // The message says where the setting was written and what would be right.
-// `replicas_fit`: as in Workload.
+// `replicas_fit` says whether a node has the memory for complete copies (replicas) of the model.
 Job make_job(const JobText& text, bool replicas_fit = true);
 // The same job for a model whose replicas do not fit into a node. Unless the user has named a
-// scheme, it then has one that spreads the rows over the nodes.
+// synchronisation scheme, it then has one that spreads the rows over the nodes.
 Job without_replicas(const Job& job);
 
 // The settings that decide what is read, as lines "key = value".
 std::string data_settings(const Job& job);
 
-// Reads or generates the data and sets up the task. `cache` supplies the cache options that are not
-// settings of the job; `learnt` is passed on in RunShape. Throws Error.
+// Reads or generates the data and sets up the task, which is the model's training code for these
+// data. `cache` supplies the cache options that are not settings of the job; `learnt` is what a
+// resumed run inherits from the earlier one. Throws Error.
 LoadedTask load_task(const Job& job, const Runner& run, CacheOptions cache = {},
                      Learnt learnt = {});
 

@@ -21,6 +21,7 @@ inline void declare_lookahead(Settings& s, uint32_t& steps) {
   s.add("train.lookahead", steps, "steps ahead for which rows are requested").from(0, 1e6);
 }
 
+// The range of learning rates that the hyperparameter search (`hemiola tune`) tries.
 inline SearchRange rates_around(double usual) {
   return {"train.learning_rate", usual / 10, usual * 10};
 }
@@ -30,7 +31,8 @@ void declare_l2(Settings& s, Number& l2, std::string_view effect = "weight of th
   s.add("model.l2", l2, effect).from(0, 1e300);
 }
 
-// `Options` has `optimizer`, `rate` and `schedule`. `more`: optimisers that only this model has.
+// `Options` has `optimizer`, `rate` and `schedule`. `more` lists the optimisers that only this
+// model has.
 template <class Options>
 void declare_descent(Settings& s, Options& o, const Words<Optimizer>& more = {}) {
   Words<Optimizer> optimizers = {{"adagrad", Optimizer::adagrad}, {"sgd", Optimizer::sgd}};

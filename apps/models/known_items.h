@@ -20,6 +20,7 @@ void sort_pairs(std::vector<UserItem>& pairs);
 // user, in any order.
 class KnownItems {
  public:
+  // Formats one user's line of that text.
   static std::string line(uint32_t user, std::span<const uint32_t> items);
 
   // The text may come from a file, so numbers of users and items that the model does not have are
@@ -34,6 +35,7 @@ class KnownItems {
   uint32_t user_count(uint32_t item) const {
     return item < user_counts_.size() ? user_counts_[item] : 0;
   }
+  // The items that the user rated or clicked.
   std::vector<uint32_t> of(uint32_t user) const;
 
   // One more than the largest number of a user.

@@ -61,16 +61,18 @@ struct LoadedTask {
   std::string description;  // "900 k ratings to train on, 100 k to test; 6000 users, 4000 items"
   std::vector<RowNames> names;  // by table; empty where rows have only numbers
   std::string evaluated_on;     // what the metrics are of: "9.9 k held-out ratings"
-  uint64_t digest = 0;          // of all examples, the same on nodes with the same data
-  // Called after each block, to release cached pages; may be empty.
+  uint64_t digest = 0;          // a hash of all examples, to compare the data of nodes
+  // Called after each block (unit of work) of examples, to release cached pages; may be empty.
   std::function<void(uint64_t examples)> was_read;
   std::map<std::string, double> facts = {};  // saved in addition to Task::facts()
-  // Whether the metrics include `to_gain`, which ends the run once the optimum is reached.
+  // Whether the metrics include `to_gain`, the fraction by which the objective can still fall. The
+  // run ends when it is almost 0.
   bool solves = false;
   // By key, the values that load() has chosen for settings that were left on "auto". They are saved
   // with checkpoints and the model as if the user had set them.
   std::map<std::string, std::string> chosen_settings = {};
 
+  // Whether the metrics are computed on held-out data.
   bool holds_out() const { return evaluated_on != kOnTraining; }
   RowNames row_names(TableId table) const {
     return table.value < names.size() ? names[table.value] : RowNames();
@@ -111,7 +113,8 @@ class Model {
   virtual bool can_average() const { return true; }
   // Whether each step changes all parameters, and not only a few rows.
   virtual bool is_dense() const { return false; }
-  // Whether its tasks have partitions, as the scheme `rotate` requires.
+  // Whether its tasks divide their rows into partitions that can move from node to node, as the
+  // synchronisation scheme `rotate` requires.
   virtual bool rotates() const { return false; }
   // Which settings `hemiola tune` tries; those that matter most come first.
   virtual std::vector<SearchRange> searched() const { return {}; }

@@ -30,12 +30,13 @@ struct PredictOptions {
   std::optional<std::string> analogy;  // "man king woman": man is to king as woman to ?
   std::optional<std::string> head, relation, tail;  // two of them; the answer is the third
   std::optional<std::string> user, item;            // both: a rating; only the user: the best items
-  std::optional<std::string> topic;                 // a number: its words; "all": those of each
+  std::optional<std::string> topic;                 // asks for the words of this topic, or of "all"
 
   // Instead of a query: a file whose examples are scored, or "-" for the standard input.
   std::string input;
 
-  // Leaves out known facts: those in the file `facts`, or if that is empty in the training data.
+  // For knowledge graphs: leaves out the triples that are already known. They are read from the
+  // file `facts`, or from the training data if `facts` is empty.
   bool only_new = false;
   std::string facts;
 
@@ -84,6 +85,7 @@ std::vector<Answer> best_rows(std::span<const float> scores, uint32_t first, uin
 double fact(const ModelReader& model, const std::string& name);
 double fact_or(const ModelReader& model, const std::string& name, double otherwise);
 
+// Throws Error for a saved model whose manifest (its metadata file) is inconsistent.
 [[noreturn]] void manifest_contradicts(const ModelReader& model, const std::string& what);
 
 }  // namespace hemiola

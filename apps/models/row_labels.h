@@ -1,4 +1,5 @@
-// The labels of a saved table's rows: names or numbers.
+// Translates between the rows of a table in a saved model and the labels by which users refer to
+// them, which are names or numbers.
 #pragma once
 
 #include <cstdint>
@@ -17,15 +18,16 @@ class RowLabels {
   uint32_t rows() const { return rows_; }
   bool has_names() const { return names_.size() > 0; }
 
-  // The row's name; without names "17", "user 17" and "item 3" in a table of users and items, or
-  // the index in the file and "bias" in one of features.
+  // The row's name. If rows have no names, the label is a number such as "17". In a table of users
+  // and items it is then "user 17" or "item 3", and in a table of features it is the feature's
+  // index in the data file, or "bias".
   std::string label(uint32_t row) const;
 
   // The row with this label, or Dictionary::kNone.
   uint32_t row_of(std::string_view label) const;
 
-  // The row of a label, or of an id that only one row has. Throws Error, one sentence with what
-  // comes near, when there is no such row.
+  // The row of a label, or of an id that only one row has. If there is no such row, it throws an
+  // Error that suggests similar names.
   uint32_t find(std::string_view label) const;
 
   // The rows of the same kind as this one: users, items, or all.
@@ -34,7 +36,7 @@ class RowLabels {
   };
   Range kin(uint32_t row) const;
 
-  // For messages: "; near it are `dog`, `dogs`", or nothing.
+  // Suggests similar names for an error message: "; near it are `dog`, `dogs`", or nothing.
   std::string near(std::string_view label) const;
 
  private:

@@ -16,7 +16,7 @@ struct Decay {
   std::string name() const;
 };
 
-// 0.9, "cosine" or "step(30, 0.1)". Throws Error for anything else.
+// Parses a factor such as 0.9, "cosine" or "step(30, 0.1)". Throws Error for anything else.
 Decay parse_decay(std::string_view text);
 
 struct RateSchedule {
@@ -31,7 +31,8 @@ struct RateSchedule {
   // is complete. Within an epoch it changes only during the warm-up.
   float at(uint32_t epoch, double done) const;
 
-  // Whether there is a warm-up. The blocks of an epoch must then be assigned in order.
+  // Whether there is a warm-up. The blocks (parts of the data) of an epoch must then be assigned to
+  // workers in order.
   bool rises() const { return warmup > 0; }
 };
 

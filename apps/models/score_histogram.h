@@ -17,7 +17,7 @@ class ScoreHistogram {
   // REQUIRES: sums.size() == kSums.
   static void add(std::span<double> sums, double score, bool positive);
 
-  // Negative if one of the classes is missing.
+  // Returns a negative number if one of the classes is missing.
   static double auc(std::span<const double> sums);
 };
 

@@ -1,4 +1,4 @@
-// For tests: a saved model that scores files.
+// A test fixture that scores files of examples with a saved model.
 #pragma once
 
 #include <gtest/gtest.h>

@@ -17,8 +17,10 @@ namespace hemiola {
 struct Parallelism {
   uint32_t workers = 1;   // on all nodes; 1 also for the threads of one process
   bool averages = false;  // each worker has a replica, and their mean is the model
-  bool merges = false;    // the scheme `merge`, in which AdaGrad takes the steps of one process
-  bool outer = false;     // outer(H): an outer optimiser extrapolates the change of the mean
+  // `merge` and outer(H) are variants of local SGD. Under `rotate`, groups of rows move from node
+  // to node, as in DSGD.
+  bool merges = false;  // the scheme `merge`, in which AdaGrad takes the steps of one process
+  bool outer = false;   // outer(H): an outer optimiser extrapolates the change of the mean
   uint32_t rotating_nodes = 1;  // under the scheme `rotate`: the number of nodes
   bool scales = true;           // train.scaling; if false, the settings are used as they are
 };
@@ -43,11 +45,12 @@ StepScaling step_scaling_for_means(const Parallelism& parallelism, uint32_t batc
 StepScaling step_scaling_for_rows(const Parallelism& parallelism, uint32_t batch, bool adagrad,
                                   uint64_t examples);
 
-// Converts the number of uses of each row in an epoch into the number of times that nodes merge it:
-// once for `once` uses, twice for four times as many. For a given amount of traffic, this
-// square-root rule keeps the rows freshest.
+// For the scheme `merge`. Converts the number of uses of each row in an epoch into the number of
+// times that nodes merge it: once for `once` uses, twice for four times as many. For a given amount
+// of traffic, this square-root rule keeps the rows freshest.
 std::vector<float> merges_for(std::vector<float> uses, float once);
 
+// The sentence that apply_step_scaling() returns. `set` is the batch size before scaling.
 std::string step_scaling_text(const Parallelism& parallelism, uint32_t set,
                               const StepScaling& scaling);
 

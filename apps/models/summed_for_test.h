@@ -1,5 +1,6 @@
-// The simplest way to train on several machines: each worker has a copy of all rows, and after each
-// step all changes are added up. Defaults of models must be stable under it.
+// For tests: imitates with threads the simplest way to train on several machines. Each worker has a
+// copy of all rows, and after each step all changes are added up. The default settings of a model
+// must not diverge under it.
 #pragma once
 
 #include <barrier>

@@ -50,10 +50,12 @@ class Task {
   // The tables of the model, in the order of their TableIds.
   virtual std::vector<TableSpec> tables() const = 0;
 
-  // Under the scheme `rotate`: how the task's only table is partitioned. There are several kinds of
-  // partitions, such as users and items, and a block needs one partition of each kind. The task
-  // then sees one table for each kind, in which a whole partition is one row. Partitions of the
-  // first kind seldom move between nodes. Empty under other schemes.
+  // A *scheme* is the way in which workers synchronise the model. Under the scheme `rotate`,
+  // partitions (groups of rows) move to the node that needs them next, and this says how the task's
+  // only table is partitioned. There are several kinds of partitions, such as users and items, and
+  // a block needs one partition of each kind. The task then sees one table for each kind, in which
+  // a whole partition is one row. Partitions of the first kind seldom move between nodes. Empty
+  // under other schemes.
   virtual std::vector<RowPartitions> partitions() const { return {}; }
 
   // For each table, what its rows stand for, such as users followed by items. A resumed run needs
@@ -73,7 +75,8 @@ class Task {
   // The distributions from which train() draws keys with Parameters::sample.
   virtual std::vector<SamplerSpec> samplers() const { return {}; }
 
-  // Whether the task uses Work::next. If so, each worker is assigned its blocks one block ahead.
+  // Whether the task uses Work::next, the block that its worker will train on next. If so, each
+  // worker is assigned its blocks one block ahead.
   virtual bool looks_ahead() const { return false; }
 
   // The blocks of the training data. The result must depend only on the data, the settings and
@@ -84,8 +87,9 @@ class Task {
   // batch.
   virtual LossSum train(const Work& work, Parameters& params) const = 0;
 
-  // Maintenance on the tables while nobody trains (core/work.h). Hooks run only under schemes with
-  // shared tables, not under those that average replicas. run_hook() must not call params.step().
+  // A hook does maintenance on the tables while nobody trains (core/work.h). Hooks run only under
+  // schemes with shared tables, not under those that average replicas. run_hook() must not call
+  // params.step().
   virtual uint32_t hook_rounds(Hook::When) const { return 0; }
   virtual void run_hook(const Hook&, Parameters&) const {}
 
@@ -93,7 +97,7 @@ class Task {
   // ends no better has learnt nothing. 0 if it is unknown.
   virtual double baseline_loss() const { return 0; }
 
-  // How nodes combine their updates under the scheme `merge`.
+  // How nodes combine their updates under the scheme `merge`, a variant of local SGD.
   virtual MergePlan merge_plan() const { return {}; }
   // A sentence for the user that says how batch size and learning rate were adapted to the number
   // of workers (step_scaling.h). Empty if they were not.

@@ -2,8 +2,8 @@
 // row for each user, then one for each item, and a score is computed from two rows.
 //
 // A user or an item that the training data did not have gets the baseline prediction. For ratings
-// that is the mean rating plus the bias of whichever of the two is known. For clicks it is the
-// item's popularity, which is 0 for an unknown item.
+// that is the mean rating plus the bias of whichever of the two is known. For clicks (implicit
+// feedback) it is the item's popularity, which is 0 for an unknown item.
 #pragma once
 
 #include <limits>
@@ -41,9 +41,10 @@ struct ItemFilter {
 
 class UserItems : public Predictor {
  public:
-  // rating = mean + unit * (the product of two rows + their biases, which are their last values).
-  // A rating does not say whether people take an item at all, so the order of the best items
-  // depends on both.
+  // How a model of ratings computes them: rating = mean + unit * (the product of two rows + their
+  // biases, which are their last values). A rating does not say whether a user would choose the
+  // item at all, so recommendations are ordered by both the rating and that probability
+  // (item_choice.h).
   struct Stars {
     double mean = 0, unit = 1;
     bool biases = false;
@@ -61,9 +62,9 @@ class UserItems : public Predictor {
 
   const char* score_name() const override { return stars_ ? "rating" : "score"; }
   // For a user, returns the best items. It leaves out those that the user has already rated or
-  // clicked, and also the user, since items may be users too, such as friends. For a user and an
-  // item, returns their score. An unknown name is an error here, because a person who asks a single
-  // question has probably mistyped.
+  // clicked, and also the item with the user's own name, since items may be users too, such as
+  // friends. For a user and an item, returns their score. An unknown name is an error here, because
+  // a person who asks a single question has probably mistyped.
   std::vector<Answer> answer(std::span<const std::string> parts, uint32_t top) override;
 
   // Returns the best items of each user, several times faster than one query after another. An

@@ -14,8 +14,10 @@ namespace hemiola {
 // differ, and so may the settings of [sync]. A saved model only has to be of the same kind.
 void require_fits(const Manifest& manifest, const Job& job);
 
-// For Description::on_resume. It also checks the settings that were chosen from the data. These can
-// differ only under etcd, where a node loads its data before it knows the checkpoint.
+// Decides whether a resumed run continues or starts its epochs again, for the callback
+// Description::on_resume. `other_data` says that the data differ from those of the checkpoint. It
+// also checks the settings that were chosen from the data. These can differ only when the nodes
+// coordinate through etcd, where a node loads its data before it knows the checkpoint.
 ResumeChoice choose_how_to_resume(const Manifest& checkpoint, bool other_data, const Job& job,
                                   const LoadedTask& loaded, const TrainingPlan& plan);
 

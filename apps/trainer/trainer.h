@@ -28,10 +28,12 @@ TrainingPlan training_plan(const Job& job, const LoadedTask& loaded);
 // Adds what the engine must know of the job to `config`, which says where output goes.
 Config config_for(const Job& job, Config config = {});
 
+// Details that the trainer needs only for its messages to the user.
 struct TrainerNotes {
   double load_seconds = 0;
   bool on_one_machine = false;  // all nodes share a machine, so one process would be faster
-  std::string why_tables = {};  // a clause, if the model was too large for the usual scheme
+  // A clause that tells the user why the rows are distributed over the nodes instead of replicated.
+  std::string why_tables = {};  // empty unless the model was too large for replicas
 };
 
 // The work of one worker. `job` and `loaded` must live until the run has ended.
@@ -40,8 +42,9 @@ void train(Run& run, const Job& job, const LoadedTask& loaded, const TrainerNote
 // Reads the job's data, or fetches them from another node, and trains on them.
 Program training_program(const Job& job);
 
-// LoadedTask::evaluated_on for metrics that have also decided something, such as "the best epoch".
-// The user's test data are then no longer held out, and the text says so.
+// Describes the data that the metrics were computed on, like LoadedTask::evaluated_on, for the case
+// that the metrics were also used to choose something. `chosen` says what, such as "the best
+// epoch". The user's test data are then no longer held out, and the text says so.
 std::string evaluated_and_chosen_on(const Job& job, const LoadedTask& loaded,
                                     const std::string& chosen);
 

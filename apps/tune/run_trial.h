@@ -19,8 +19,8 @@ struct TrialRun {
   std::string failed;                 // why training failed; empty if it did not
 };
 
-// Gets the epochs so far, after each of them and several times a second. The trial ends when it
-// returns false.
+// A callback that receives the epochs so far. It is called after each epoch and several times a
+// second. The trial ends when it returns false.
 using ShouldContinue = std::function<bool(std::span<const EpochRecord>)>;
 
 // `events` gets only Progress events. REQUIRES: the job has one node.

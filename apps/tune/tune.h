@@ -30,7 +30,7 @@ struct Tuned {
 // Returns the fraction of the time budget that has been used. The search ends at 1.
 using TimePassed = std::function<double()>;
 
-// Searches the settings that the user has not written. Trials run in this process, whatever the job
+// Searches the settings that the user has not set. Trials run in this process, whatever the job
 // says about nodes. They write no files. Each emits TrialFinished, and each new best result prints
 // a line. Throws Error if there is nothing to search, no held-out data, or no result.
 Tuned tune(const JobText& text, const TimePassed& passed, EventStream& events);

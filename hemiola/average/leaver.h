@@ -2,7 +2,8 @@
 // each worker trains a *replica*, which is its own copy of the whole model.
 //
 // A leaving node no longer trains, but its progress should not be lost. It therefore contributes
-// its replicas to the mean with which the next membership begins (schemes/mean_at_start.h).
+// its replicas to the mean of all replicas that is computed when the set of nodes has changed
+// (schemes/mean_at_start.h).
 #pragma once
 
 #include "hemiola/average/schemes/mean_at_start.h"
@@ -18,8 +19,9 @@ class AverageLeaver : public StateMachine {
         streams_(replicas.place().parties(), 0, Kind::average_acked),
         mean_(replicas) {}
 
-  // Tells the cluster state machine, with StateReady, when this node has the mean. It must keep
-  // running until all nodes have it, because they may need retransmissions.
+  // Emits StateReady when this node has the mean, which tells the cluster state machine that its
+  // part is done. It must keep running until all nodes have it, because they may need
+  // retransmissions.
   void on(Event& event, Instant now, Outbox& out) override;
 
  private:

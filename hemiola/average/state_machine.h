@@ -12,11 +12,11 @@
 // - The exact mean of all replicas (MeanCall), which is the model that is evaluated and saved.
 // - Reliable delivery. All messages go through core/streams.h, so each arrives once and in order.
 //
-// When the membership changes, the replicas are kept and a new state machine is created. It
-// computes the mean of all replicas before any worker continues, and nodes that have joined start
-// from that mean. Under schemes that keep all replicas equal, every node starts from it, because
-// the interrupted round may have reached only some of them. Under the other schemes the replicas
-// stay as they are unless a node leaves (schemes/mean_at_start.h).
+// When the membership (the set of nodes) changes, the replicas are kept and a new state machine is
+// created. It computes the mean of all replicas before any worker continues, and nodes that have
+// joined start from that mean. Under schemes that keep all replicas equal, every node starts from
+// it, because the interrupted round may have reached only some of them. Under the other schemes the
+// replicas stay as they are unless a node leaves (schemes/mean_at_start.h).
 #pragma once
 
 #include <map>
@@ -46,9 +46,9 @@ class AverageStateMachine : public StateMachine {
 
   void on(Event& event, Instant now, Outbox& out) override;
 
-  // Resumes from a checkpoint, before any event: the workers start from what is in their rows().
-  // `fields` is the state that the strategy saved with the same settings and number of nodes, or
-  // nullptr to start the strategy afresh.
+  // Resumes from a checkpoint, before any event: the workers start from what is in their
+  // Replica::rows(). `fields` is the state that the strategy saved with the same settings and
+  // number of nodes, or nullptr to start the strategy afresh.
   // REQUIRES: ReplicaSet::mean() is bitwise equal on all nodes.
   void resume(StateFields* fields);
 

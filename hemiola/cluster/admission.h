@@ -10,10 +10,10 @@
 
 namespace hemiola {
 
-// Returns why the leader, whose options are `here`, refuses the request that arrived from node
-// `from`, or nullopt if the node may join. `joined` holds the requests accepted so far. A rank (the
-// number of a node) that another process has claimed is refused, but the same process may repeat
-// its request.
+// Returns why the leader (the node that coordinates the job), whose options are `here`, refuses the
+// request that arrived from node `from`, or nullopt if the node may join. `joined` holds the
+// requests accepted so far. A rank (the number of a node) that another process has claimed is
+// refused, but the same process may repeat its request.
 std::optional<std::string> refusal(const ClusterOptions& here, NodeId from, const Join& join,
                                    const std::map<NodeId, Join>& joined);
 

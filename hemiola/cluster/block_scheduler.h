@@ -3,10 +3,10 @@
 //
 // With dynamic assignment (BlockScheduler), a worker asks for its next block when it needs one, so
 // slow workers do fewer blocks. Which block it gets depends on the plan. If the blocks form a grid
-// and share rows, grid.h chooses; only then may a worker stay idle while blocks are left. If the
-// blocks should stay on their nodes (BlockPlan::stays), block b belongs to node b mod N, and a node
-// that has finished its own takes from the end of another node's. Otherwise the worker gets the
-// next block in the order of the pass.
+// and share parameters, as in matrix factorisation, grid.h chooses; only then may a worker stay
+// idle while blocks are left. If the blocks should stay on their nodes (BlockPlan::stays), block b
+// belongs to node b mod N, and a node that has finished its own takes from the end of another
+// node's. Otherwise the worker gets the next block in the order of the pass.
 //
 // With fixed assignment (fixed_share), block b belongs to worker b mod P, which makes runs
 // reproducible. Only the order of a worker's blocks depends on the seed.

@@ -1,4 +1,5 @@
-// The calls that a worker makes to the cluster state machine of its node.
+// The blocking calls that a worker (a training thread) makes to the cluster state machine of its
+// node (state_machine.h), to get work and to synchronise with the other workers.
 //
 // A *membership* is the current set of nodes, and a *pass* visits each *block* (part) of the
 // training data once. Fields marked "out" are results.
@@ -43,7 +44,8 @@ struct NextBlock : ClusterCall {
   uint32_t pass = 0;
   uint64_t seed = 0;   // determines the order in which blocks are assigned
   bool fixed = false;  // block b goes to worker b mod workers, for reproducible runs
-  // Must be the same on every node. The leader learns it from its own workers.
+  // How the data are divided into blocks. It must be the same on every node. The leader learns it
+  // from its own workers.
   std::shared_ptr<const BlockPlan> plan;
   uint32_t holds = 0;           // blocks of the pass that the worker was given and has not done
   uint32_t most = 1;            // the largest number of blocks that it takes at once
@@ -70,8 +72,9 @@ struct Reduce : ClusterCall {
   bool cut = false;                // this worker was refused a block of the pass
   std::vector<BlockDone> done;     // as in NextBlock
   std::vector<double> values;      // in, and out
-  // The restart points (progress_log.h) made since the previous pass. They count only if the call
-  // closes a pass, and only worker 0's are sent, because all workers make the same ones.
+  // The restart points (states from which a new process can continue the user's loops; see
+  // progress_log.h) made since the previous pass. They count only if the call closes a pass, and
+  // only worker 0's are sent, because all workers make the same ones.
   std::vector<RestartPoint> restart_points;
 
   PassTotals totals;  // out, if a pass is closed
@@ -79,9 +82,9 @@ struct Reduce : ClusterCall {
   bool shutting_down = false;
 };
 
-// On the leader: begins or ends a period in which the job does not rebalance its tables, because a
-// new generation would interrupt the saving of results. Periods may be nested, and all of them end
-// with the generation.
+// On the leader: begins or ends a period in which the job does not redistribute the model's
+// parameters among the nodes. That takes a new membership, which would interrupt the saving of
+// results. Periods may be nested, and all of them end when the membership changes.
 struct DeferRebalancing : ClusterCall {
   explicit DeferRebalancing(bool begins_period)
       : ClusterCall(ClusterOp::defer_rebalancing), begins(begins_period) {}

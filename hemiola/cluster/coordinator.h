@@ -49,15 +49,17 @@ class Coordinator {
   void lead(const Membership& membership, Duration elapsed, Instant now, Outbox& out);
   // All members before this node have failed, so it takes their place. exclude() must follow.
   void take_over(const Membership& membership, Duration elapsed, Instant now);
-  // Links have failed, and the roll call (roll_call.h) has not found a side that may continue. No
-  // membership is proposed until exclude() is called, because a minority must not gain a quorum by
-  // admitting new nodes or by removing old ones after a timeout.
+  // Links have failed, and the roll call, which asks all members which of their links work
+  // (roll_call.h), has not found a set of nodes that may continue. No membership is proposed until
+  // exclude() is called, because a minority must not gain a quorum by admitting new nodes or by
+  // removing old ones after a timeout.
   void hold_membership() { planner_.set_held(true); }
   // Takes the result of a roll call: the nodes to remove, and why. This node may be among them. The
   // result replaces earlier ones that have not been stored yet.
   void exclude(const std::map<NodeId, std::string>& nodes, Instant now, Outbox& out);
-  // Proposes a membership with the same members, unless the job is ending, leaving nodes are still
-  // needed, or another change is under way. The caller repeats this until the membership changes.
+  // Proposes a membership with the same members, so that parameters can change their owners. Does
+  // nothing if the job is ending, leaving nodes are still needed, or another change is under way.
+  // The caller repeats this until the membership changes.
   void rebalance(Instant now, Outbox& out);
   // Ends the job because machines or links have failed.
   void give_up(const std::string& reason, Instant now, Outbox& out,
@@ -72,16 +74,17 @@ class Coordinator {
   void on_lost(NodeId node, const std::string& why, Instant now, Outbox& out);
   void on_failed(const Failed& failed, NodeId from, Instant now, Outbox& out);
   // Called about once per heartbeat period. `loading`: the nodes that are still loading their data.
-  // `all_heard`: every member has sent a heartbeat since then; by default, just now.
+  // `all_heard` is a time since which every member has sent a heartbeat; the default is `now`.
   void on_tick(Instant now, Outbox& out, const std::set<NodeId>& loading = {},
                std::optional<Instant> all_heard = {});
-  // A worker of this node shows how the data of a pass are divided into blocks. No worker gets a
-  // block of that pass before then.
+  // Learns from a worker of this node how the data of a pass (an epoch) are divided into blocks,
+  // the parts that are assigned to workers. No worker gets a block of that pass before then.
   void on_plan(uint32_t pass, std::shared_ptr<const BlockPlan> plan, Instant now, Outbox& out);
   void on_blocks_done(const BlocksDone& done) { work_.on_blocks_done(done); }
-  // See NextBlock::pauses.
+  // Assigns no blocks until all workers have tried to end the pass; see NextBlock::pauses.
   void pause() { work_.pause(); }
 
+  // While this is set, nodes that ask to leave have to wait.
   void defer_departures(bool defers) { defers_departures_ = defers; }
 
   bool is_shutting_down() const { return !shutdown_reason_.empty(); }

@@ -30,9 +30,10 @@ struct SilenceVerdict {
   std::string reason;  // unless `what` is none
 };
 
-// A pure function. With OnSilence::remove, the limit is several times the longest recent gap
-// between the peer's heartbeats, and at least 2 s. It thus adapts to the load of machines and
-// links, and needs no tuning.
+// A pure function. With OnSilence::remove, under which silent peers are dropped from the job, the
+// silence that counts as a failure is several times the longest recent gap between the peer's
+// heartbeats, and at least 2 s. It thus adapts to the load of machines and links, and needs no
+// tuning.
 SilenceVerdict judge_silence(NodeId peer, const PeerHistory& history, Instant now,
                              const ClusterOptions& options);
 
@@ -58,11 +59,12 @@ class FailureDetector {
     SilenceVerdict verdict;
   };
   struct Findings {
-    std::optional<std::string> held_up;  // a line for the log: this node was held up
-    Duration absence{};                  // how long this node itself was held up
+    std::optional<std::string> held_up;  // a line for the log: this node was suspended or busy
+    Duration absence{};                  // for how long that was
     std::vector<Finding> peers;          // peers that are silent for too long
   };
-  // REQUIRES: called about once per heartbeat period; a longer gap counts as being held up.
+  // REQUIRES: called about once per heartbeat period; a longer gap means that this node was
+  // suspended or busy.
   Findings judge(Instant now);
 
  private:

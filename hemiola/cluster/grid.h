@@ -13,7 +13,8 @@
 //
 // To balance the load, a node that runs out of blocks takes rows from one that has many left, and
 // before the next pass the rows are redistributed in proportion to the measured speeds. A node that
-// is too slow for even one row sits out 1, 2, 4 and then 8 passes, and is tried again in between.
+// is too slow for even one row gets no work for 1, 2, 4 and then 8 passes, and is tried again in
+// between.
 #pragma once
 
 #include <array>
@@ -77,6 +78,7 @@ class Grid {
     double all_ = 0;                          // examples
     BySide<std::vector<uint32_t>> priority_;  // by group: breaks ties
   };
+  // Begins a pass in which these blocks are to be assigned.
   Left begin(const std::vector<uint32_t>& blocks, uint64_t seed);
 
   // Takes the best block for a worker of `node` whose previous block was `last`. Returns nullopt if

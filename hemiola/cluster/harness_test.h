@@ -1,5 +1,6 @@
-// A tiny world for tests of the cluster state machine: nodes in memory, connections that keep
-// order, and a clock that the test moves. It logs what happens and checks the invariants.
+// A small simulator for tests of the cluster state machine (state_machine.h), which joins nodes
+// into a job and hands out work. It has nodes in memory, connections that keep order, and a clock
+// that the test moves. It logs what happens and checks the invariants.
 #pragma once
 
 #include <deque>
@@ -22,6 +23,9 @@ std::string describe(Kind kind, const Bytes& body);
 // What must hold whatever the order of events. Each function returns the first violation, or "".
 class Invariants {
  public:
+  // The events to report are, in this order: a node's process has started, the node has adopted a
+  // membership (the list of the job's nodes), its workers have started, it has learnt that the job
+  // is over, a worker has got a block of the data, and a worker has got the result of a sum.
   void born(NodeId node) { ended_.erase(node); }
   std::string viewed(NodeId node, const Membership& membership);
   std::string started(NodeId node, size_t links);
@@ -56,8 +60,11 @@ class Harness {
   // Moves the clock to the next timer and fires it; delivers nothing.
   bool fire_next_timer();
 
+  // Kills the node. `why` is the reason that its peers are given.
   void lose(uint32_t node, const std::string& why);
+  // Breaks the connection between two nodes.
   void cut(uint32_t a, uint32_t b, const std::string& why);
+  // Suspends the node until thaw().
   void freeze(uint32_t node) { nodes_[node].frozen = true; }
   void thaw(uint32_t node);
 
@@ -69,6 +76,7 @@ class Harness {
   void inject(uint32_t from, uint32_t to, Kind kind, Bytes body);
 
   void ask_leave(uint32_t node, bool whole_job) { run(node, LeaveAsked{whole_job}); }
+  // Tells the node that it has loaded its data, or has failed to if `error` is not empty.
   void prepare(uint32_t node, std::string error) { run(node, Prepared{std::move(error)}); }
   void inject_notice(uint32_t node, Notice notice);
   // Changes messages as they are sent.
@@ -101,7 +109,7 @@ class Harness {
     uint32_t node;
     StateMachineId target;
     uint64_t tag;
-    uint64_t life;  // of the node's process
+    uint64_t life;  // tells a restarted process from its predecessor
 
     auto operator<=>(const Timer& o) const {
       return std::pair(when, order) <=> std::pair(o.when, o.order);

@@ -1,6 +1,7 @@
-// Counts the membership changes of a job, the pauses that they caused, and the rows and work that
-// had to be recovered. It is part of the progress log (progress_log.h), of which every node has a
-// copy, so that it survives the failure of the node that counts.
+// Counts the changes of a job's membership (its set of nodes), the pauses that they caused, and the
+// rows of parameters and the work that had to be recovered. It is part of the record of finished
+// work (progress_log.h), of which every node has a copy, so that it survives the failure of the
+// node that counts.
 #pragma once
 
 #include <cstdint>
@@ -16,14 +17,14 @@ class History {
  public:
   // Over all nodes.
   struct Counts {
-    uint32_t changes = 0;  // after all nodes had met, including those that only move rows
+    uint32_t changes = 0;  // since the first nodes met; includes mere rebalancing
     uint32_t lost = 0;     // nodes: killed, silent, or cut off
     uint32_t left = 0;     // nodes that left gracefully
     uint32_t joined = 0;   // including failed nodes that were restarted
     double paused = 0;     // seconds from each new membership to the start of work under it
     double longest_pause = 0;
-    // Blocks that were unfinished when a membership ended, and were assigned again. Those of a
-    // failed leader are not known.
+    // Blocks (parts of the training data) that were unfinished when a membership ended, and were
+    // assigned again. Those of a failed leader, the node that assigns them, are not known.
     uint64_t blocks_again = 0;
     RowsRecovered rows;
   };
@@ -39,18 +40,18 @@ class History {
   // began.
   void went_before_work(uint32_t lost, uint32_t left);
 
-  // What had become of rows before the job was resumed.
+  // Sets the counts of the rows that were recovered before the job resumed from a checkpoint.
   void resume_with(const RowsRecovered& rows) { counts_.rows = rows; }
 
   // How long the job had run when it was resumed, on the same clock as PassTotals::ended. In a
-  // checkpoint that was taken within a pass, it is the time of the checkpoint.
+  // checkpoint that was taken within a pass over the data, it is the time of the checkpoint.
   Duration resumed_at;
 
   // Takes over what another node knows, if that is later.
   void merge(const History& other);
 
   void encode(Writer& out) const;
-  // Check `in` afterwards.
+  // The caller must check afterwards whether `in` has failed.
   static History decode(Reader& in);
 
  private:

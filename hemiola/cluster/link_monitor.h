@@ -1,6 +1,7 @@
-// Follows the failed links between members in a job that survives failures, and decides who is
-// removed when that falls to this node. It does so with a *roll call* (roll_call.h), in which it
-// asks all members which of their links work.
+// Tracks the failed links (connections) between the members of a job that survives failures. The
+// *membership* is the list of the job's nodes, longest-serving first. If this node reaches nobody
+// before it in that list, it decides who is removed. It does so with a *roll call* (roll_call.h),
+// in which it asks all members which of their links work.
 //
 // It sends nothing itself. The cluster state machine calls review() whenever something may have
 // changed, and then sends the heartbeats and proposes the membership that the result calls for.
@@ -29,13 +30,13 @@ class LinkMonitor {
   const MemberLinks& links() const { return links_; }
   // The members to which this node's link had failed at the last review.
   const std::set<NodeId>& failed_peers() const { return failed_peers_; }
-  // This node itself, if it reaches nobody who comes before it in the membership.
+  // The earliest member that this node reaches, which may be this node itself.
   NodeId most_senior_reachable() const;
 
   // Call this just before the membership is replaced by `next`.
   void change_membership(const Membership& next, const std::set<NodeId>& connected, Instant now);
-  // Records the link report in a member's heartbeat, which was sent under `generation`. Returns
-  // true if a review is needed.
+  // Records the list of bad links in a member's heartbeat, which was sent under the membership with
+  // the number `generation`. Returns true if a review is needed.
   bool take_report(NodeId from, Generation generation, const Heartbeat& heartbeat);
 
   struct Review {

@@ -1,4 +1,5 @@
-// What one node knows about its links to the other members.
+// What one node knows about its links (connections) to the other members of the job. The
+// *membership* is the ordered list of these nodes.
 //
 // A link can fail in one direction only, and the end that still hears cannot notice that by itself.
 // So every heartbeat carries the sender's LinkReport, which lists its bad links, and this class
@@ -23,7 +24,8 @@ LinkState state_in(const LinkReport& report, NodeId peer);
 
 class MemberLinks {
  public:
-  // Why this node does not hear a member, from the weakest evidence of its end to the strongest.
+  // Why this node does not hear a member, from the weakest to the strongest evidence that the
+  // member's process has ended.
   enum class Cause : uint8_t {
     never_connected,
     silent,
@@ -46,9 +48,11 @@ class MemberLinks {
   void change_membership(const Membership& from, const Membership& to,
                          const std::set<NodeId>& connected, Instant now);
   void forget(NodeId member);
-  // The members begin to work, so their rows and backups are now placed by this membership.
+  // The members begin to work, so from now on this membership determines which node holds each row
+  // of the model, and which its backup.
   void begin_work(const Membership& membership) { recent_rings_ = {membership.members}; }
-  // See Connectivity::recent_rings.
+  // The lists of members since work last began. Neighbours in such a list may hold each other's
+  // backups; see Connectivity::recent_rings in survivors.h.
   const std::vector<std::vector<Member>>& recent_rings() const { return recent_rings_; }
 
   // Records the loss, unless stronger evidence is known already.

@@ -1,6 +1,6 @@
 // Collects the changes that the next membership (the list of the job's nodes) should make, and
-// proposes that membership. A proposal takes effect only if the membership store accepts it, which
-// it does by compare-and-swap.
+// proposes that membership. A proposal takes effect only if the membership store, the service that
+// holds the current list, accepts it, which it does by compare-and-swap.
 //
 // Nodes ask to join, ask to leave, or are removed after a failure. At most one proposal is pending
 // at a time; changes that come up in the meantime go into the next one. The Coordinator decides
@@ -22,6 +22,7 @@ namespace hemiola {
 class MembershipPlanner {
  public:
   // What the members of the current membership are doing.
+  // They wait for the first nodes to join, connect to each other, or train.
   enum class Stage : uint8_t { gathering, connecting, running };
 
   // Both arguments must outlive this. `membership` is always the coordinator's current one.
@@ -32,10 +33,12 @@ class MembershipPlanner {
   void on_membership_changed(Outbox& out);
   // Proposes the next membership, unless nothing would change, or proposals are blocked.
   void propose(Stage stage, Instant now, Outbox& out);
-  // Proposes the next membership although nothing changes, unless proposals are blocked.
+  // Proposes the next membership with the same members, so that parameters can change their owners.
+  // Does nothing if proposals are blocked.
   void propose_rebalancing(Instant now, Outbox& out);
   bool is_pending() const { return proposed_at_.has_value(); }
   bool is_blocked() const { return is_pending() || held_; }
+  // While this is set, nothing is proposed.
   void set_held(bool held) { held_ = held; }
   // Forgets a proposal that the membership store may have missed. Returns true if there was one.
   bool expire_proposal(Instant now);
@@ -53,8 +56,8 @@ class MembershipPlanner {
   void remove(NodeId node);
   // How many members would be left if `node` were removed too.
   size_t members_without(NodeId node) const;
-  // Notes that a roll call (roll_call.h) has chosen the node for removal. A later result of the
-  // roll call may retract that.
+  // Notes that a roll call (the survey of failed links in roll_call.h) has chosen the node for
+  // removal. A later result of the roll call may retract that.
   void mark_excluded(NodeId node);
   bool is_excluded(NodeId node) const { return excluded_.contains(node); }
   void retract_exclusions_except(const std::map<NodeId, std::string>& nodes);

@@ -29,7 +29,7 @@ namespace hemiola {
 struct DataFingerprint {
   uint64_t digest = 0;
   uint64_t examples = 0;
-  uint64_t state_machines = 0;  // as in Prepared
+  uint64_t state_machines = 0;  // as ClusterOptions::state_machines, if chosen after loading
 };
 
 // node → leader: a request to join.
@@ -54,8 +54,8 @@ struct Join {
 // leader → all: the membership, as encode_membership() writes it (core/membership.h).
 
 // node → leader: the node is connected to all others and has its state. The message carries its
-// progress log, the number of blocks that its workers left unfinished, and the rows that it has
-// recovered.
+// record of finished work, the number of blocks that its workers left unfinished, and how many of
+// the failed nodes' rows of parameters it has recovered.
 // leader → all (as Start): all nodes are ready, and work continues from this progress log.
 struct Ready {
   ProgressLog progress_log;
@@ -143,14 +143,15 @@ struct End {
   bool ok = false;
   uint64_t instance = 0;
   std::string reason;
-  bool early = false;                      // as in JobOver
-  ErrorCode code = ErrorCode::job_failed;  // as in JobOver
+  bool early = false;                      // the job is unfinished, but can be resumed
+  ErrorCode code = ErrorCode::job_failed;  // the cause, unless `ok`
 
   Bytes encode() const;
   static std::optional<End> decode(const Bytes& body);
 };
 
-// node → leader and second member: these blocks of the pass are finished.
+// node → leader and second member: these blocks of the pass are finished. The second member records
+// them in case the leader fails.
 struct BlocksDone {
   uint32_t pass = 0;
   std::vector<BlockDone> blocks;
@@ -162,13 +163,14 @@ struct BlocksDone {
 // node → leader: the node has been asked to leave, or to end the whole job.
 struct AskLeave {
   bool whole_job = false;
-  bool may_wait = false;  // as in LeaveAsked
+  bool may_wait = false;  // the node can stay for as long as the job needs it
 
   Bytes encode() const;
   static std::optional<AskLeave> decode(const Bytes& body);
 };
 
-// node → leader: a worker's NextBlock call.
+// node → leader: a worker asks for blocks (NextBlock in calls.h). Its *plan* says how the data are
+// divided into blocks.
 struct WantBlock {
   WorkerId worker;
   uint32_t pass = 0;
@@ -193,7 +195,7 @@ struct GiveBlock {
   static std::optional<GiveBlock> decode(const Bytes& body);
 };
 
-// node → leader: a worker's Reduce call.
+// node → leader: a worker's contribution to a sum over all workers (Reduce in calls.h).
 struct ReducePart {
   WorkerId worker;
   uint32_t round = 0;

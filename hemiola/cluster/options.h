@@ -21,11 +21,11 @@ enum class MembershipStorage : uint8_t { leader, store };
 // Deliberate defects. Tests enable them as negative controls, to show that their checks work.
 enum class ClusterSabotage : uint8_t {
   none,
-  assigns_again,        // after a membership change, finished blocks are assigned again
-  deputy_forgets,       // the second member ignores reports of finished blocks
+  assigns_again,        // after a membership change, finished parts of the data are assigned again
+  deputy_forgets,       // the leader's successor ignores reports of finished blocks
   leaves_at_once,       // a leaving node hands nothing over
   deaf_until_it_leads,  // a new leader forgets what was asked before it knew that it leads
-  ignores_quorum        // any side of a partition removes the others, however small it is
+  ignores_quorum        // any side of a network partition removes the others, however small it is
 };
 
 struct TimeLimit {
@@ -63,19 +63,22 @@ struct ClusterOptions {
   // The job survives the failure of nodes, and new nodes may join.
   bool survives_failures = false;
   uint32_t min_nodes = 1;
-  bool allow_row_reset = false;  // the job also continues if rows got their initial values again
+  // The job continues even if a failure has reset rows of the model to their initial values.
+  bool allow_row_reset = false;
   MembershipStorage membership_storage = MembershipStorage::leader;
-  // How long a blocked job waits for the membership store, for half of its members, or for space on
-  // a disk.
+  // How long a job that cannot continue waits for the membership store, for half of its members, or
+  // for space on a disk.
   Duration patience = seconds(600);
   TimeLimit time_limit;  // the job shuts down gracefully this long after it began or resumed
   // How long a failed link may take to recover if both its ends are running.
   Duration link_patience = seconds(1);
   Duration connect_patience = seconds(10);  // how long the first connection to a member may take
-  uint32_t state_machines = 0;  // how many others must report StateReady before work starts
-  bool reads = false;           // the node starts by loading its data, and a Prepared event follows
+  // How many of this node's other state machines, such as that of the parameter tables, must report
+  // that they are ready before work starts.
+  uint32_t state_machines = 0;
+  bool reads = false;  // the node starts by loading its data, and a Prepared event follows
 
-  std::string run;  // Membership::run, if this node creates the first membership
+  std::string run;  // identifies the run, if this node creates the first membership
 
   Duration end_wait = seconds(1);   // how long nodes wait for each other when the job ends
   Duration log_wait = seconds(10);  // longer waits are logged, with what is being waited for

@@ -27,7 +27,7 @@ class PeerConnections {
   // True from dial() until the connection works, including the pauses between attempts.
   bool is_dialling(NodeId peer) const { return dials_.contains(peer); }
   bool is_dialling(NodeId peer, const std::string& address) const;
-  // True if an attempt is under way, so that a PeerLost is the result of that attempt.
+  // True if an attempt is under way, so that a PeerLost event is the result of that attempt.
   bool awaits_result(NodeId peer) const;
   std::vector<NodeId> dialled_peers() const;
   // REQUIRES: is_dialling(peer).

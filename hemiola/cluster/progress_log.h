@@ -1,11 +1,12 @@
 // The record of which work a job has finished.
 //
-// When a node fails or joins, the job must continue where it was: no block of training data may be
-// skipped, and none that is finished should be trained again. Work is organised in passes, which
-// run one after another, and each pass covers each of its blocks once. A pass is *closed* when all
-// its blocks are finished and their results are summed. The log holds the results of the closed
-// passes and the finished blocks of the current one. Every node keeps a copy, so that whichever
-// node leads next can merge the copies and resume from them. Checkpoints store it too.
+// When a node fails or joins, the job must continue where it was: no block (part) of the training
+// data may be skipped, and none that is finished should be trained again. Work is organised in
+// passes, which run one after another, and each pass covers each of its blocks once. A pass is
+// *closed* when all its blocks are finished and their results are summed. The log holds the results
+// of the closed passes and the finished blocks of the current one. Every node keeps a copy, so that
+// whichever node is the next *leader*, which coordinates the job, can merge the copies and resume
+// from them. Checkpoints store it too.
 //
 // A replacement process catches up by replaying the user's program against the logged results. To
 // keep the log small over millions of passes, the program can record a restart point in a loop. A
@@ -71,6 +72,7 @@ class ProgressLog {
   // The finished blocks of the current pass, and their values.
   const std::map<uint32_t, std::vector<double>>& done() const { return done_; }
   bool has(uint32_t block) const { return done_.contains(block); }
+  // The counts of failures and of other changes in the set of nodes.
   History& history() { return history_; }
   const History& history() const { return history_; }
   // In seconds since the job began. It stays known when the totals of that pass are forgotten.

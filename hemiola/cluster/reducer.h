@@ -1,5 +1,6 @@
-// Computes sums over all workers. The parts are added in order of WorkerId, so the result has the
-// same bits whatever the order in which they arrive.
+// Computes sums over all workers. Each sum is a numbered *round*, to which every worker contributes
+// one vector, its *part*. The parts are added in order of WorkerId, so the result has the same bits
+// whatever the order in which they arrive.
 #pragma once
 
 #include <cstdint>
@@ -33,7 +34,7 @@ class Reducer {
 
  private:
   struct Round {
-    Instant since;  // the first part
+    Instant since;  // when the first part arrived
     uint32_t have = 0;
     std::vector<std::optional<std::vector<double>>> parts;  // by worker
   };

@@ -9,14 +9,15 @@
 // After a crash this takes one round trip.
 //
 // These rules keep outdated or incomplete reports from evicting healthy nodes:
-//  - Whenever the caller's own failed links change, earlier answers no longer count.
+//  - Whenever the set of failed links of the *caller*, the node that holds the roll call, changes,
+//    earlier answers no longer count.
 //  - The caller decides at once only if nobody, itself included, hears the nodes to be removed.
 //    Otherwise it waits until no link has failed or recovered for ClusterOptions::link_patience.
 //    It also waits that long before it removes the neighbour of a node that has just gone
-//    (neighbours in the list hold each other's backups of rows), because answers from under the
-//    previous membership may hide that others still reach it.
+//    (neighbours in the list hold each other's backups of the model's rows), because answers that
+//    were sent under the previous membership may hide that others still reach it.
 //  - Before it removes both a node and the holder of its backups, it gives them longer to return.
-//    It waits as long if a link that it cannot see may force that later.
+//    It waits equally long if a link whose state it does not know may force that removal later.
 //  - A side that has a quorum (half of the members that may be running) only because the other
 //    members closed their connections waits longer, so that a majority behind a firewall that
 //    forges resets can propose first.

@@ -3,8 +3,8 @@
 // when the job ends. The *membership* is the ordered list of the job's nodes, and the first of them
 // is the *leader*. On the leader this state machine also hosts the coordinator (coordinator.h).
 //
-// The event loop, real or simulated, starts it with TimerFired{cluster, 0}. It then emits these
-// notices, which are events for the rest of its own node:
+// The event loop, real or simulated, starts it with a timer event whose tag is 0. It then emits
+// these notices, which are events for the rest of its own node:
 //
 //   MembershipChanged -> Connected -> JobStarted -> JobOver
 //          ^                              |
@@ -19,17 +19,20 @@
 // Prepared event, which says that the data are loaded, so that training never waits for a
 // newcomer's data.
 //
-// If the job survives failures (ClusterOptions::survives_failures), a roll call (roll_call.h)
-// decides which nodes have failed, and the next membership leaves them out. Otherwise a broken
-// connection ends the job, unless there is no membership yet; then the connection is made again.
+// If the job survives failures (ClusterOptions::survives_failures), a roll call, which asks all
+// members which of their links work (roll_call.h), decides which nodes have failed, and the next
+// membership leaves them out. Otherwise a broken connection ends the job, unless there is no
+// membership yet; then the connection is made again.
 //
-// When the tables are ready to move rows to other owners (the notice RebalanceReady), the leader
-// proposes a membership with the same members. That is never urgent, so it waits while anything
-// else is going on, and any other membership replaces it.
+// Rows of the model's parameter tables are rebalanced among the nodes only when a new membership
+// begins. When the tables are ready for that (the notice RebalanceReady), the leader proposes a
+// membership with the same members. That is never urgent, so it waits while anything else is going
+// on, and any other membership replaces it.
 //
 // The leader decides why a job ends, so that all nodes give the same reason. Other nodes report
 // what they observe and wait briefly for its answer. A node ends on its own only if it has lost the
-// leader and no member can take over, which requires a membership store outside of the nodes.
+// leader and no member can take over, which requires a *membership store*: a service outside of the
+// nodes, such as etcd, that holds the membership.
 //
 // This class holds the node's phase and decides. The records behind its decisions are kept by
 // PeerConnections, FailureDetector, LinkMonitor, StoreMonitor, NodeStatus and WorkerCalls.
@@ -77,18 +80,20 @@ class ClusterStateMachine : public StateMachine {
   std::optional<BlockedJob> take_blocked_job() { return std::exchange(blocked_job_, std::nullopt); }
   // Sets how long a worker of this node has waited for others so far. Heartbeats carry the value.
   void set_waited(Duration own) { status_.set_waited(options_.self, own); }
-  // These values for all members. Empty unless this node is the leader and the workers are running.
+  // How long the workers of each member have waited. Empty unless this node is the leader and the
+  // workers are running.
   std::map<NodeId, Duration> waited() const;
   // On the leader: whether the job has been asked to stop.
   bool is_shutting_down() const { return coordinates() && coordinator_->is_shutting_down(); }
   // While this is set on the leader, nodes that ask to leave have to wait.
   void defer_departures(bool defers) { defers_departures_ = defers; }
-  // Sets the log from which the job resumes. Call it before the first event, or from NodeCore's
-  // on_renew hook if ClusterOptions::state_machines is not 0.
+  // Sets the record of finished work from which the job resumes. Call it before the first event, or
+  // from NodeCore's on_renew hook if ClusterOptions::state_machines is not 0.
   // REQUIRES: this node has not reported that it is ready under the current membership.
   void resume_from(ProgressLog log) { calls_.resume_from(std::move(log)); }
 
  private:
+  // In the phase `parting` the workers are being stopped for a new membership.
   enum class Phase : uint8_t { idle, joining, connecting, running, parting, over };
   enum class Tag : uint64_t { begin = 0, tick = 1, dial = 2, end_wait = 3 };
 
@@ -110,14 +115,14 @@ class ClusterStateMachine : public StateMachine {
   // On the leader, under the current membership.
   struct Rebalancing {
     bool wanted = false;
-    int deferrals = 0;  // open periods of DeferRebalancing
+    int deferrals = 0;  // DeferRebalancing calls (calls.h) that are still in force
   };
   // A failure with which this node ends if nothing else has happened by the deadline.
   struct PendingFailure {
     Failed failed;
     Instant deadline;
   };
-  // Failed members cannot be removed.
+  // Failed members cannot be removed until the membership store or half of the members answer.
   struct Blocked {
     Instant since;
     std::optional<ProgressLog> log;  // as it was then, until it is handed out in BlockedJob

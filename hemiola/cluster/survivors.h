@@ -1,25 +1,28 @@
 // Which nodes should continue when some links between them have failed?
 //
-// Training needs a working link between every two members, so one end of each failed link has to
-// go. Removing whoever is accused first would let one node that receives nothing evict all healthy
-// ones. Instead the choice is made once, from the reports of all nodes that can be reached:
+// Training needs a working link between every two members, so one end of each failed link has to be
+// removed from the *membership*, the ordered list of the job's nodes. Removing whoever is accused
+// first would let one node that receives nothing evict all healthy ones. Instead the choice is made
+// once, from the reports of all nodes that can be reached:
 //
 //  1. A node that has no good link to any reachable node is unreachable, and is removed.
 //  2. If failed links remain, one end of each is removed. In order of importance, the choice keeps
 //     a quorum (see below), does not remove two neighbours in the membership (each holds the backup
-//     of the previous one's rows), removes few nodes, and keeps the deciding node and the oldest
-//     members.
+//     of the previous one's rows of the model), removes few nodes, and keeps the deciding node and
+//     the oldest members.
 //
 // For example, if node 0 has lost nodes 2 and 3, but node 1 hears everybody, only node 0 goes.
 //
 // The deciding node has no report from the nodes that it has lost, so it cannot see the links among
 // them. If it removes itself, such a link may therefore cost another node under the next
 // membership, before any row has a new backup. Two rules keep that from losing rows: neighbours in
-// any membership since the nodes last worked count as neighbours too, and a choice that would
-// leave no safe end of such a link is marked, so that a node which sees more can decide first.
+// any membership since the nodes last worked count as neighbours too, and a choice after which
+// neither end of such a link could be removed without losing rows is marked
+// (waiting_may_save_rows), so that a node which sees more can decide first.
 //
 // The survivors have a quorum if they are at least half of the members that may still be running.
-// Two halves can both have one; the membership store then accepts only the first proposal.
+// Two halves can both have one; the service that stores the membership then accepts only the first
+// one's proposal.
 #pragma once
 
 #include <map>
@@ -30,9 +33,10 @@
 
 namespace hemiola {
 
+// What the deciding node knows about the links.
 struct Connectivity {
   NodeId self;  // the node that decides
-  // The reports of `self` and of each node with which it has a working link.
+  // The lists of bad links from `self` and from each node with which it has a working link.
   std::map<NodeId, LinkReport> reports;
   // Nodes that do not count towards the quorum if they are unreachable, because they have ended.
   std::set<NodeId> ended;

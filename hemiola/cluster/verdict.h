@@ -1,5 +1,5 @@
-// Decides what follows from a failure, and words the reason. The functions are pure, so the result
-// does not depend on the node that evaluates them.
+// Decides whether a failure ends the job or only removes a node, and writes the reason for the
+// user. The functions are pure, so the result does not depend on the node that evaluates them.
 #pragma once
 
 #include <map>
@@ -19,8 +19,8 @@ inline constexpr const char* kModelIsLost = "all nodes that had the trained mode
 inline constexpr const char* kCutOff = "this side is cut off: ";
 
 // If `gone` is not set, the failure ends the job. Otherwise a job that survives failures may
-// continue without that node. In such a job, failed links are not judged here but by a roll call
-// (roll_call.h).
+// continue without that node. In such a job, failed links are not judged here but by asking all
+// nodes which of their links work (roll_call.h).
 struct Verdict {
   std::string reason;
   std::optional<NodeId> gone = std::nullopt;

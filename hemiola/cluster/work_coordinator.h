@@ -30,7 +30,7 @@ class WorkCoordinator {
       : options_(options), membership_(membership) {}
 
   const ProgressLog& log() const { return log_; }
-  // Summed over the Ready messages under the current membership.
+  // How many of the failed nodes' rows of parameters the current members have recovered.
   const RowsRecovered& rows_recovered() const { return rows_recovered_; }
 
   // How long the job has run.
@@ -38,14 +38,16 @@ class WorkCoordinator {
   // `running_since`: when the job had run for `elapsed`; nullopt if the clock does not run yet.
   void set_clock(Duration elapsed, std::optional<Instant> running_since);
 
-  // Work under a membership begins with these three steps.
+  // Work under a new membership (set of nodes) begins with these three calls, of which the second
+  // is made for each member.
   void on_membership_changed(Instant now);
   void on_ready(const Ready& ready);
   void start(Instant now);
   // The node is removed at its own request before the work has first begun, so it is not lost.
   void on_left_before_work(NodeId node) { left_before_work_.insert(node); }
 
-  // These return an error that must end the job, or an empty string.
+  // These return an error that must end the job, or an empty string. A *plan* says how the data of
+  // a pass are divided into blocks.
   [[nodiscard]] std::string on_plan(uint32_t pass, std::shared_ptr<const BlockPlan> plan,
                                     Outbox& out);
   [[nodiscard]] std::string on_want_block(const WantBlock& want, Outbox& out);
@@ -55,7 +57,7 @@ class WorkCoordinator {
   // Returns true once all workers have finished.
   bool on_finished(WorkerId worker, Instant now);
 
-  // Assigns no blocks until the next sum that tries to close a pass.
+  // Assigns no blocks until the workers have next tried to end a pass, which they do with a sum.
   void pause() { paused_ = true; }
   // Assigns no more blocks, under this membership or a later one, so that the workers finish.
   void stop(Outbox& out);

@@ -2,8 +2,8 @@
 // which records the finished work (progress_log.h).
 //
 // Most calls become a message to the leader, the node that coordinates the job, and stay pending
-// until its answer arrives. The log is kept up to date from the blocks that workers finish and from
-// the totals that the leader sends.
+// until its answer arrives. The log is kept up to date from the blocks (parts of the training data)
+// that workers finish, and from the results that the leader sends after each pass over the data.
 #pragma once
 
 #include <map>
@@ -22,7 +22,8 @@ namespace hemiola {
 
 class WorkerCalls {
  public:
-  // Both arguments must outlive this. `membership` is always the node's current one.
+  // Both arguments must outlive this. `membership` is always the node's current list of the job's
+  // nodes.
   WorkerCalls(const ClusterOptions& options, const Membership& membership)
       : options_(options), membership_(membership) {}
 
@@ -64,7 +65,7 @@ class WorkerCalls {
     Instant since;
     bool logged = false;
   };
-  // How far a worker has come in its fixed share of a pass.
+  // How far a worker has come in a pass whose blocks are assigned in advance (NextBlock::fixed).
   struct FixedShare {
     uint32_t pass = 0;
     size_t next = 0;

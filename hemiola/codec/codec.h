@@ -11,9 +11,9 @@
 //
 // Guarantees:
 // - For a given seed, all machines write the same bytes and decode the same floats, whatever their
-//   instruction set, so replicas stay bitwise equal.
-// - If a value is not finite, its whole bucket (quantise, sign) or matrix (lowrank) decodes to
-//   values that are not finite.
+//   instruction set, so the nodes' copies of a model stay bitwise equal.
+// - If a value is not finite, its whole bucket of values with a common scale (quantise, sign) or
+//   matrix (lowrank) decodes to values that are not finite.
 // - Decoding validates its input. A message of the wrong size, or with indices outside the vector,
 //   is refused and changes nothing.
 #pragma once
@@ -31,8 +31,8 @@
 
 namespace hemiola {
 
-// What an encoder remembers from one message to the next: one for each link or replica, always for
-// vectors of the same length. Part of a checkpoint.
+// What an encoder remembers from one message to the next: each sequence of messages needs its own,
+// and its vectors must all have the same length. It is saved in checkpoints.
 struct CodecMemory {
   std::vector<float> warm;  // lowrank: the last right factors
 };
@@ -46,7 +46,7 @@ struct CodecRule {
   enum class Kind : uint8_t { none, bf16, quantise, topk, sign, lowrank };
 
   Kind kind = Kind::none;
-  uint32_t bits = 0, bucket = 0;  // quantise
+  uint32_t bits = 0, bucket = 0;  // quantise: bits per value, and values per scale
   double share = 0;               // topk: the fraction of the values that are sent
   uint32_t rank = 0;              // lowrank
 

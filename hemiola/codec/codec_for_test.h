@@ -1,4 +1,4 @@
-// What the tests of codecs share.
+// Helpers for the tests of the codecs, which compress float vectors (codec.h).
 #pragma once
 
 #include <cmath>
@@ -15,7 +15,8 @@ inline const char* const kCodecs[] = {
     "none",      "bf16", "quantise(2, 256)", "quantise(4, 512)", "quantise(8, 512)",
     "topk(0.1)", "sign", "lowrank(2)"};
 
-// Lengths around the ends of blocks, buckets and registers.
+// Vector lengths around the sizes at which the kernels change their path: those of SIMD registers,
+// of packed blocks, and of buckets (the values that share a scale).
 inline const size_t kLengths[] = {0,   1,   2,   3,   7,    8,    15,   16,   17,   31,  32,  33,
                                   63,  64,  65,  100, 127,  128,  129,  255,  256,  257, 511, 512,
                                   513, 640, 767, 768, 1000, 1023, 1024, 1025, 2049, 5000};

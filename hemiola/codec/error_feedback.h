@@ -1,9 +1,10 @@
 // Error feedback, which makes a biased codec usable for training.
 //
 // A codec such as top-k would never send some components. The sender therefore keeps the error of
-// each message, the residual, and adds it to the next vector. Each link or replica needs its own
-// instance. See Seide, Fu, Droppo, Li, Yu: 1-Bit Stochastic Gradient Descent (Interspeech 2014),
-// and Karimireddy, Rebjock, Stich, Jaggi: Error Feedback Fixes SignSGD (ICML 2019), algorithm 2.
+// each message, the residual, and adds it to the next vector. Each sequence of messages needs its
+// own instance. See Seide, Fu, Droppo, Li, Yu: 1-Bit Stochastic Gradient Descent (Interspeech
+// 2014), and Karimireddy, Rebjock, Stich, Jaggi: Error Feedback Fixes SignSGD (ICML 2019),
+// algorithm 2.
 #pragma once
 
 #include <string>
@@ -14,8 +15,8 @@
 namespace hemiola {
 
 // Invariant, up to rounding: the sum of all decoded vectors plus residual() equals the sum of all
-// inputs. Losing the residual would lose progress, so it is added back to the values when the
-// membership changes, and it is saved in checkpoints.
+// inputs. Losing the residual would lose progress, so it is added back to the values when the job's
+// set of nodes changes, and it is saved in checkpoints.
 class ErrorFeedback {
  public:
   // `codec` must outlive this. Works for unbiased codecs too, but does not help them.

@@ -1,7 +1,9 @@
-// The inner loops of the codecs, compiled once per instruction set (hemiola/kernels/vec.h).
+// The inner loops of the codecs (lossy compression of float vectors; see codec.h), compiled once
+// per instruction set (hemiola/kernels/vec.h).
 //
-// All variants produce the same bytes and floats, so that replicas on different hardware stay
-// equal. Like hemiola/kernels/vec_kernels.h, this header must not include any inline functions.
+// All variants produce the same bytes and floats, so that copies of a model on different hardware
+// stay equal. Like hemiola/kernels/vec_kernels.h, this header must not include any inline
+// functions.
 #pragma once
 
 #include <cstddef>
@@ -16,15 +18,17 @@ struct DecodeInto {
   float weight = 1;
 };
 
-// Some rows of a table, and the same rows of the base from which changes are measured. Row k is at
-// keys[k] * stride, or at k * stride if `keys` is null. In a message the rows have no padding.
+// Some rows of a parameter matrix, and the same rows of the *base*, an earlier copy from which
+// changes are measured. Row k is at keys[k] * stride, or at k * stride if `keys` is null. In a
+// message the rows have no padding.
 struct BasedRows {
   float *values, *base;
   const uint32_t* keys;
   size_t rows, width, stride;
 };
 
-// Messages need no alignment. `bits` is 2, 4 or 8; a bucket is a multiple of kCodecBlock values.
+// Messages need no alignment. `bits` is 2, 4 or 8; a *bucket* is a run of values that share one
+// scale, and its size is a multiple of kCodecBlock.
 //
 // Packing: a block of 8 words of 32 bits holds 8 * 32 / bits values, with value i in word i % 8 at
 // bit i / 8 * bits. The values after the last whole block of a bucket are packed consecutively,

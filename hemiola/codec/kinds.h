@@ -1,4 +1,5 @@
-// The individual codecs, among which make_codec() in codec.h chooses.
+// The individual codecs (methods for the lossy compression of float vectors), among which
+// make_codec() in codec.h chooses.
 #pragma once
 
 #include "hemiola/codec/codec.h"

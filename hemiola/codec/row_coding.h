@@ -1,4 +1,5 @@
-// Compression of individual table rows.
+// Compression of the individual rows of a table, which is a matrix of parameters that is
+// distributed over the nodes.
 //
 // Messages of tables hold many short rows, so each row is encoded on its own and has a fixed size.
 // `bf16` rounds each value to 8 significant bits. `quantise(B)` rounds each value to the nearest

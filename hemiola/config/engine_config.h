@@ -21,10 +21,11 @@ namespace hemiola {
 
 // How the processes of a job reach each other.
 struct ConnectionOptions {
-  bool tcp = false;        // also between nodes on one machine, instead of Unix sockets
-  std::string rendezvous;  // tcp:HOST:PORT, where node 0 of a launched job listens
-  std::string secret_file;
-  // The two external membership stores. Without either, the launcher or node 0 stores it.
+  bool tcp = false;         // also between nodes on one machine, instead of Unix sockets
+  std::string rendezvous;   // tcp:HOST:PORT, where node 0 listens under srun, mpirun etc.
+  std::string secret_file;  // holds the secret by which the nodes authenticate each other
+  // The membership (the current set of nodes) can be stored in etcd or in a shared folder. Without
+  // either, the launcher that has started the nodes, or node 0, stores it.
   net::EtcdAccess etcd;
   std::string membership_dir;
   net::TlsSettings tls;

@@ -1,5 +1,6 @@
 // What every node must know about a run besides the job's settings: which run it is, how much to
-// print, and which faults to inject. The supervisor sends this to the nodes that it starts.
+// print, and which faults to inject. The supervisor, the process that starts a job's nodes, sends
+// this to each of them.
 #pragma once
 
 #include <string>
@@ -24,12 +25,12 @@ struct ResumeFlags {
 struct Flags {
   // Which run this is. One process decides it for all nodes of the job (runtime/run_choice.h).
   std::string run_folder;  // the run's folder; empty: it has none
-  bool named_out = false;  // by --out: this node writes there, wherever the others do
-  std::string mark;        // in the folder's lock file; empty: nobody else knows the folder
+  bool named_out = false;  // the user chose the folder: use it even if other nodes do not
+  std::string mark;        // the run's random id; empty: nobody else knows the folder
   std::string refusal;     // why the run cannot begin; nodes that join a running job ignore it
   ResumeFlags resume;
 
-  // As in Output.
+  // What to print, as in Output (hemiola/events.h).
   bool json = false;
   bool quiet = false;
   bool verbose = false;
@@ -37,7 +38,7 @@ struct Flags {
   bool colour = false;
   std::string events_file;
 
-  // As in Faults.
+  // Which faults to inject, as in Faults (hemiola/config.h).
   double stall_chance = 0;
   Duration stall = milliseconds(50);
   uint32_t throwing_node = 0;

@@ -16,7 +16,7 @@ struct Scheme {
   bool shared = false;                 // one node, whose workers update the same rows directly
   StalenessRule staleness;             // how old a row may be when it is read
   std::optional<AverageRule> average;  // empty if the scheme uses tables
-  bool rotate = false;                 // "rotate": async with the placement rotate
+  bool rotate = false;                 // async, and partitions of rows move between nodes
 
   std::string name() const;
 };

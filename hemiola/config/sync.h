@@ -22,12 +22,14 @@
 namespace hemiola {
 
 struct SyncOptions {
+  // `lockfree` lets the threads of a node overwrite each other's updates, as in Hogwild, and
+  // `exact` does not. `chosen` leaves the choice to complete().
   enum class Updates : uint8_t { chosen, exact, lockfree };
 
   // Empty, `chosen` or 0 until complete() fills them in.
-  std::optional<Scheme> scheme;
-  std::optional<Placement> placement;
-  std::optional<SamplingRule> sampling;
+  std::optional<Scheme> scheme;          // how workers synchronise (config/scheme.h)
+  std::optional<Placement> placement;    // which nodes hold and cache a row
+  std::optional<SamplingRule> sampling;  // how negative samples are drawn
   Updates updates = Updates::chosen;
   uint32_t copies = 0;    // nodes that store each row; by default 2 if a node may be lost
   double cache_mb = 256;  // the memory of each node for copies of other nodes' rows
@@ -38,9 +40,11 @@ struct SyncOptions {
   RowCoding coding;        // compression of table rows, derived from average.codec
   AverageOptions average;  // its codec (sync.compress) also applies to tables
 
+  // Whether the scheme averages replicas of the whole model instead of sharing rows of tables.
   bool averages() const { return scheme->average.has_value(); }
-  // Whether partitions rotate. If single tables have placements of their own, only those count,
-  // which is exact for a workload with one table; otherwise ask placement_of() for each table.
+  // Whether partitions of rows move to the node that works on them next (the placement "rotate").
+  // If `placements` is not empty, only its entries are considered. That is accurate for a workload
+  // with one table; with more, ask placement_of() for each table.
   bool rotates() const;
   size_t cache_bytes() const { return static_cast<size_t>(cache_mb * (1 << 20)); }
   StalenessRule staleness_of(const std::string& table) const;

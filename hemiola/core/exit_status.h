@@ -2,10 +2,11 @@
 //
 // Schedulers, scripts and the Python package all act on the exit code, so 0 must mean exactly one
 // thing: the job has done all its work, and its model is finite and completely saved. The protocols
-// establish that before they report a JobOver with `ok` and without `early`:
-//  - workers check the model and publish it before they call Finish;
-//  - the coordinator fails the job if rows had to be reset, unless the user allowed that;
-//  - a node that slept through the end reads the outcome from the membership store.
+// report the end of a job as a JobOver (core/state_machine.h). Before they report one with `ok` and
+// without `early`, they establish the following:
+//  - workers check the model and save it before they report that they have finished;
+//  - the job fails if lost rows had to be reset to initial values, unless the user allowed that;
+//  - a node that missed the end reads the outcome from the store that records the job's nodes.
 // Every way of running a job passes its JobOver to the functions below. docs/reference/endings.md
 // is the description for users.
 #pragma once
@@ -19,7 +20,8 @@ inline constexpr int kFailedStatus = 1;   // another try cannot help
 inline constexpr int kAgainStatus = 75;   // machines, links or a disk failed (EX_TEMPFAIL)
 inline constexpr int kEarlyStatus = 130;  // unfinished, because somebody asked it to stop
 
-// Only for a node's report to our own launcher, which decides whether to replace the node.
+// Only for a node's report to our own launcher (the supervisor process that starts the nodes),
+// which decides whether to replace the node.
 inline constexpr int kFencedStatus = 3;  // the others removed it and continue
 inline constexpr int kLeftStatus = 4;    // it left gracefully; the job continues
 inline constexpr int kAloneStatus = 5;   // one of its workers failed; the others continue

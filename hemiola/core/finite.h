@@ -5,7 +5,8 @@
 // its own values at the moment when they leave it, in a message or in a file. The node that finds
 // one is then the node that computed it, and the other nodes' models stay intact.
 //
-// If a state machine throws NonFiniteValue, NodeCore discards its messages and ends the job.
+// If a protocol's state machine throws NonFiniteValue, NodeCore (core/node_core.h) discards its
+// messages and ends the job.
 #pragma once
 
 #include <cstddef>

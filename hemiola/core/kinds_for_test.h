@@ -1,5 +1,5 @@
-// Kinds of messages for the toy protocols of tests, which run in the place of the tables' state
-// machine. No real protocol uses these numbers.
+// Message kinds (core/message.h) for the toy protocols of tests, which a node runs instead of the
+// protocol of the parameter tables. No real protocol uses these numbers.
 #pragma once
 
 #include "hemiola/core/message.h"

@@ -4,14 +4,16 @@
 // membership is never edited. It is replaced as a whole by one with a larger generation number, and
 // all state machines of a node switch to the new one together.
 //
-// Members are ordered by seniority, and a member's index in this order is its rank. The member of
-// rank 0 is the leader, which assigns work and decides who joins and leaves.
+// Members are ordered by how long they have been in the job, and a member's index in this order is
+// its rank. The member of rank 0 is the leader, which assigns work and decides who joins and
+// leaves.
 //
 // A node that leaves gracefully stays in `leaving` until the members have started the new
 // generation, so that it can hand over its state. It owns no rows, and its workers have stopped.
-// Members and leaving nodes together are the participants. A participant's position is its rank if
-// it is a member, and the leaving nodes follow. For example, if node 1 of the nodes 0 to 3 leaves,
-// then nodes 0, 2 and 3 have the ranks 0, 1 and 2, and node 1 has position 3.
+// Members and leaving nodes together are the participants (`parties` in the code). A participant's
+// position is its rank if it is a member, and the leaving nodes follow. For example, if node 1 of
+// the nodes 0 to 3 leaves, then nodes 0, 2 and 3 have the ranks 0, 1 and 2, and node 1 follows them
+// at position 3.
 #pragma once
 
 #include <optional>
@@ -37,7 +39,7 @@ struct Membership {
   std::vector<Member> leaving;
   // Workers have already run in an earlier generation.
   bool begun = false;
-  // The first leader's description of the run, which includes its folder.
+  // Identifies the run, including its folder. The first leader sets it, and later ones keep it.
   std::string run;
   // Only if over(): the job has done all its work and was not stopped early.
   bool finished = false;
@@ -78,7 +80,8 @@ struct Membership {
     }
     return false;
   }
-  // The membership store holds an empty membership after the job has shut down gracefully.
+  // Whether the job has shut down gracefully. The membership store (the service that records the
+  // current membership) then holds an empty one.
   bool over() const { return generation > Generation{0} && parties() == 0; }
 };
 

@@ -1,8 +1,9 @@
 // The envelope of a message between nodes, and the list of all message kinds.
 //
 // All protocols of a node share one link to each peer. The upper byte of a Kind selects the state
-// machine that receives the message, and the generation in the envelope lets a node discard
-// messages from before a membership change. Each protocol defines the bodies in its own messages.h.
+// machine that receives the message, and the generation in the envelope (a number that increases
+// whenever a node fails, leaves or joins) lets a node discard messages from before such a change.
+// Each protocol defines the bodies in its own messages.h.
 #pragma once
 
 #include <cstdint>
@@ -12,22 +13,22 @@
 
 namespace hemiola {
 
-// Increase this whenever the layout or the meaning of a message or frame changes. Nodes with
-// different versions refuse each other and name both versions.
+// Increase this whenever the layout or the meaning of anything that is sent between nodes changes.
+// Nodes with different versions refuse each other and name both versions.
 inline constexpr uint16_t kWireVersion = 21;
 
 // The state machine that a message, a timer or a call is for. It is the upper byte of a Kind.
 enum class StateMachineId : uint8_t {
-  link = 0,
-  cluster = 1,
-  table = 2,
-  average = 3,
-  files = 4,
-  steps = 5
+  link = 0,     // the handshake of a connection
+  cluster = 1,  // membership, assignment of work, and barriers
+  table = 2,    // parameter tables, whose rows are distributed over the nodes
+  average = 3,  // averaging of model replicas
+  files = 4,    // file transfer
+  steps = 5     // synchronous training in exact steps (hemiola/exact_steps.h)
 };
 
 enum class Kind : uint16_t {
-  // link: handled by the driver, never seen by a state machine
+  // link: handled by the network layer, never seen by a state machine
   hello = 0x0001,
   refuse = 0x0002,
 
@@ -110,8 +111,8 @@ constexpr StateMachineId machine_of(Kind kind) {
 
 // The position of a message in the stream between two nodes (core/streams.h).
 struct StreamHead {
-  uint32_t number = 0;  // in a bare acknowledgement: the last message sent before it
-  uint32_t acked = 0;
+  uint32_t number = 0;  // in a mere acknowledgement: that of the last message sent before it
+  uint32_t acked = 0;   // the last message that the sender has received from the other side
 };
 
 // A link keeps the order of its messages; messages over different links may overtake each other.

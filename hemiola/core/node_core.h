@@ -1,10 +1,13 @@
-// Routes events to the state machines of one node. Both drivers (net/ and sim/) use it.
+// Routes events to the state machines of one node, each of which implements one protocol
+// (core/state_machine.h). Both drivers use it: net/ with real sockets, and sim/ in the simulator.
 //
-// Its second purpose is to hide membership changes from the state machines of shared state, which
-// are those of the tables, of the replicas and of exact steps:
+// Its second purpose is to hide changes of the membership (the set of nodes in the job) from the
+// state machines that hold the model, which the code calls shared state. These are the state
+// machines for parameter tables, for averaged replicas and for exact (synchronous) steps:
 //
-// - They live for one generation. From StopWorkers on they get no more events, and on
-//   MembershipChanged the `renew` callback replaces them.
+// - They live for one generation, the time between two changes of the membership. After the notice
+//   (an event within the node) StopWorkers they get no more events, and on MembershipChanged the
+//   `renew` callback replaces them.
 // - They know nodes by their position in the membership (core/membership.h), so that members are
 //   always 0 to n - 1. Links and the cluster's state machine use NodeIds, which stay the same while
 //   other nodes come and go. NodeCore translates between the two.
@@ -12,8 +15,8 @@
 //   until their generation begins.
 //
 // A node may join while it is still loading its data. Its first state machines of shared state are
-// then created when Prepared arrives, and receive the events of the current generation that they
-// have missed.
+// then created when the event Prepared reports that the data are loaded, and receive the events of
+// the current generation that they have missed.
 #pragma once
 
 #include <array>
@@ -62,13 +65,15 @@ class NodeCore {
   void dispatch(StateMachineId target, Event& event, Instant now, Outbox& out);
   void dispatch_to_shared_state(StateMachine& machine, Event& event, Instant now, Outbox& out);
   void prepared(Instant now, Outbox& out);
+  // Whether this state machine will be created only when Prepared arrives.
   bool awaited(StateMachineId id) const;
 
   NodeId self_;
   // Its generation is 0 until the first MembershipChanged.
   Membership membership_;
-  // Some participant's position differs from its NodeId.
+  // Whether the position of any node in the membership differs from its NodeId.
   bool renumbers_ = false;
+  // True from StopWorkers until the next generation begins.
   bool parting_ = false;
   bool prepared_ = true;
   // After a non-finite value, shared state gets no more events and is not renewed.

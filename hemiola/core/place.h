@@ -1,5 +1,7 @@
-// A node's position among the nodes and workers of one generation. Nodes are numbered by their
-// position in the membership here (core/membership.h), and all have the same number of workers.
+// A Place tells a protocol which node it runs on, and how many nodes and workers there are. It
+// holds for one generation, the time between two changes of the membership (the set of nodes in the
+// job). Here nodes are numbered from 0 by their position in the membership (core/membership.h), and
+// all have the same number of workers.
 #pragma once
 
 #include <cstdint>
@@ -13,12 +15,12 @@ struct Place {
   NodeId self;
   uint32_t nodes = 1;
   uint32_t workers_per_node = 1;
-  // The number of leaving nodes, which own nothing but still hand over their state. They are
-  // numbered after the members.
+  // The number of leaving nodes, which are shutting down gracefully. They own no rows any more, but
+  // still hand over their state. They are numbered after the members.
   uint32_t leaving = 0;
 
-  uint32_t parties() const { return nodes + leaving; }
-  bool leaves() const { return self.value >= nodes; }
+  uint32_t parties() const { return nodes + leaving; }  // members and leaving nodes
+  bool leaves() const { return self.value >= nodes; }   // this node is leaving
 
   WorkerId first_worker() const { return WorkerId{self.value * workers_per_node}; }
   NodeId node_of(WorkerId worker) const { return NodeId{worker.value / workers_per_node}; }

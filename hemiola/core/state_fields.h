@@ -1,5 +1,5 @@
-// Saves and restores the state that a synchronisation scheme keeps between passes, such as
-// momentum.
+// Saves and restores the state that a synchronisation scheme keeps between passes over the data,
+// such as momentum.
 //
 // Separate functions for saving and loading tend to drift apart. A scheme therefore has one
 // function that passes each of its fields to a StateFields. One implementation copies the fields

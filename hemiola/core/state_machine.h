@@ -3,12 +3,13 @@
 // Distributed protocols fail in rare orders of events, which tests on real sockets hardly ever
 // produce. Every protocol is therefore a deterministic state machine without a clock, a thread, a
 // socket or a file. It receives an Event and the current time, and appends what should happen to an
-// Outbox. A driver carries out these effects: net/ does so with real sockets and threads, and sim/
-// in virtual time with injected faults. Both run the same protocol code.
+// Outbox, a list of effects such as messages to send and timers to set. A driver carries out these
+// effects: net/ does so with real sockets and threads, and sim/ in virtual time with injected
+// faults. Both run the same protocol code.
 //
-// For example, a worker that needs a row of another node posts a Call. The table's state machine
-// gets CallPosted and appends a message to `sends`. When the answer comes as MessageArrived, it
-// appends the call to `completions`, and the driver wakes the worker.
+// For example, a worker (a training thread) that needs a row of another node posts a Call. The
+// table's state machine gets CallPosted and appends a message to `sends`. When the answer comes as
+// MessageArrived, it appends the call to `completions`, and the driver wakes the worker.
 //
 // The driver delivers one event at a time, and time does not advance while an event is handled.
 #pragma once
@@ -32,8 +33,8 @@ namespace hemiola {
 inline constexpr WorkerId kNoWorker{UINT32_MAX};
 
 // A request of a worker to a state machine. Each protocol derives its calls from this type (see
-// cluster/calls.h). The worker owns the call, but from post() until it is done only the state
-// machine may access it and its buffers.
+// cluster/calls.h). The worker owns the call, but from WorkerPort::post() until it is done only the
+// state machine may access it and its buffers.
 struct Call {
   explicit Call(StateMachineId t) : target(t) {}
 
@@ -80,15 +81,15 @@ struct PeerLost {
 // All workers of this node have stopped, as StopWorkers has requested.
 struct WorkersStopped {};
 // This node has loaded its data, or has failed to, in which case `error` says why. Nodes compare
-// their digests to make sure that they have the same data; 0 means that there is nothing to
-// compare.
+// their digests (hashes of the data) to make sure that they have the same data; 0 means that there
+// is nothing to compare.
 struct Prepared {
   std::string error;
   uint64_t digest = 0;
   uint64_t examples = 0;
   ErrorCode code = ErrorCode::invalid_input;  // of the error
-  // Set if the scheme was chosen only after loading. It replaces ClusterOptions::state_machines,
-  // and nodes compare it too.
+  // How many state machines keep the model. It is set only if the synchronisation scheme was chosen
+  // after loading, and then replaces ClusterOptions::state_machines. Nodes compare it too.
   uint32_t state_machines = 0;
 };
 // The user or the system asks this node, or the whole job, to shut down gracefully.
@@ -98,7 +99,8 @@ struct LeaveAsked {
   // job that cannot continue without the node writes a checkpoint and stops.
   bool may_wait = false;
 };
-// The current content of the membership store. Generation 0 means that it has no membership yet.
+// The current content of the membership store, the service that records which nodes belong to the
+// job. The generation numbers the successive memberships, and 0 means that there is none yet.
 struct MembershipStored {
   Membership membership;
 };
@@ -107,15 +109,16 @@ struct StoreLost {
   std::string why;
 };
 
-// The state machine of the tables or replicas has found a value that it must not share
-// (core/finite.h).
+// The state machine of the tables or replicas has found a NaN or an infinity, which it must not
+// send to other nodes (core/finite.h).
 struct StateFailed {
   std::string why;
   ErrorCode code = ErrorCode::diverged;
 };
 
 // The following types are notices, which one state machine sends to all others on its node and to
-// the driver. Each generation goes through this sequence:
+// the driver. Each generation (the time between two changes of the membership) goes through this
+// sequence:
 //
 //   MembershipChanged, Connected, StateReady (for the tables and for the replicas), JobStarted
 //
@@ -126,6 +129,7 @@ struct StateFailed {
 // throw JobEnded. It then sends WorkersStopped. The state machines of the tables and replicas get
 // no more events, because the next generation replaces them (core/node_core.h).
 struct StopWorkers {};
+// A new generation begins with these nodes.
 struct MembershipChanged {
   Membership membership;
 };
@@ -136,7 +140,7 @@ struct RowsRecovered {
   uint64_t from_backups = 0;
   uint64_t from_checkpoint = 0;  // or an older copy; their latest updates are missing
   uint64_t initial = 0;          // no copy was left: they have their initial values again
-  uint64_t maybe_stale = 0;      // from backups, but may have migrated to a failed node since
+  uint64_t maybe_stale = 0;      // from backups, but may have moved to a failed node since
 
   // Rows that lack, or may lack, updates of work that counted as done.
   uint64_t lost() const { return from_checkpoint + initial + maybe_stale; }
@@ -156,8 +160,9 @@ struct StateReady {
   // Rows are still migrating from leaving nodes. The notice is sent again when they have arrived.
   bool needs_leaving_nodes = false;
 };
-// Only on the leader: partitions of the tables have been copied to the nodes that should own them.
-// Owners change only at the start of a generation, so the same members should begin a new one.
+// Only on the leader (the node that coordinates the job): partitions of the tables have been copied
+// to the nodes that should own them. Owners change only at the start of a generation, so the same
+// members should begin a new one.
 struct RebalanceReady {};
 
 // All nodes are ready: workers may start.
@@ -195,11 +200,13 @@ struct Outbox {
     Bytes body;
     StreamHead stream{};  // delivered as Envelope::stream
   };
+  // A timer, which causes TimerFired{target, tag} at the time `when`.
   struct Wake {
     StateMachineId target{};
     uint64_t tag = 0;
     Instant when;
   };
+  // A request to connect to a peer.
   struct Dial {
     NodeId peer;
     std::string address;
@@ -210,6 +217,7 @@ struct Outbox {
     Generation after;
     Membership membership;
   };
+  // A line of the log.
   struct Line {
     Level level{};
     std::string text;
@@ -248,6 +256,7 @@ struct Outbox {
 class StateMachine {
  public:
   virtual ~StateMachine() = default;
+  // Handles one event, and appends its effects to `out`.
   virtual void on(Event& event, Instant now, Outbox& out) = 0;
 };
 

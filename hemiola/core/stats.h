@@ -1,5 +1,5 @@
 // A worker's statistics about its accesses to tables: where the rows were, how stale they were, and
-// which nodes it waited for. They explain a slow run in the summary.
+// which nodes it waited for. They go into the run's summary, where they help to explain a slow run.
 //
 // Each worker has its own counters, which are added up when it has finished. Counting therefore
 // costs only an increment without synchronisation, and is always on.
@@ -15,8 +15,9 @@
 
 namespace hemiola {
 
-// How many clocks old the rows were when a worker read them. Bucket i counts the reads of age i,
-// and the last bucket also counts all older ones. The mean and the maximum are exact nevertheless.
+// How old the rows were when a worker read them, in clocks (a worker's clock counts its steps).
+// Bucket i counts the reads of age i, and the last bucket also counts all older ones. The mean and
+// the maximum are exact nevertheless.
 class StalenessHistogram {
  public:
   static constexpr size_t kBuckets = 17;
@@ -47,17 +48,18 @@ class StalenessHistogram {
 
 struct TableStats {
   uint64_t local_rows = 0;   // accesses to rows that this node owns
-  uint64_t remote_rows = 0;  // accesses to rows of other nodes, by copy or by pull
+  uint64_t remote_rows = 0;  // accesses to rows of other nodes, cached or fetched
   uint64_t missed_rows = 0;  // rows that were not on this node when a worker needed them
   uint64_t moved_rows = 0;   // rows that this node became the owner of
-  uint64_t pulled_rows = 0;  // rows asked for over a link
+  uint64_t pulled_rows = 0;  // rows requested from other nodes
   uint64_t pushed_rows = 0;  // changed rows whose change was passed on to their owner
   uint64_t bytes_out = 0;    // of requests and updates; answers count in the job's bytes_sent
   StalenessHistogram staleness;
   Duration wait_rows;                // blocked until rows arrived
-  Duration wait_clock;               // blocked until slower workers had ticked
+  Duration wait_clock;               // blocked until slower workers had advanced their clocks
   std::vector<Duration> waited_for;  // by NodeId; the sum of both waits
 
+  // Records that the worker has waited this long for `node`.
   void blame(NodeId node, Duration time) {
     if (node.value >= waited_for.size()) waited_for.resize(node.value + 1);
     waited_for[node.value] = waited_for[node.value] + time;
@@ -74,8 +76,8 @@ struct WorkerStats {
   WorkerStats& operator+=(const WorkerStats& other);
 };
 
-// Sums the workers' statistics with the cluster's Reduce call, which adds vectors of doubles. Each
-// worker packs its own, and the sum of these vectors unpacks to the statistics of the job. A
+// Sums the workers' statistics with the cluster's Reduce call, an all-reduce of vectors of doubles.
+// Each worker packs its own, and the sum of these vectors unpacks to the statistics of the job. A
 // maximum cannot be summed, so each worker has its own element for it. Counts are exact up to 2^53.
 class StatsSum {
  public:

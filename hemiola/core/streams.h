@@ -7,10 +7,11 @@
 //
 // The messages between two nodes are numbered from 1 and wrap around after 32 bits. Each message
 // also acknowledges the other direction: "when I wrote this, I had your messages up to `acked`".
-// The tables rely on that, because it tells a receiver which of its own updates the rows in a
-// message include.
+// The protocol of the parameter tables relies on that: when a node receives rows, `acked` tells it
+// which of its own updates they already include.
 //
-// A state machine uses one of two interfaces:
+// The two numbers form the StreamHead (core/message.h). A protocol's state machine uses one of two
+// interfaces, both of which append the messages to send to an Outbox (core/state_machine.h):
 // - With send() and accept(), the StreamHead is at the start of each body.
 // - With admit() before an event and send_all() after it, the StreamHead travels in the envelope.
 //   One body can then go to many nodes, and the code between these calls sees links that never lose
@@ -27,15 +28,17 @@ namespace hemiola {
 
 class Streams {
  public:
+  // A message that is kept until the peer has acknowledged it.
   struct Sent {
     uint32_t number = 0;
     Kind kind{};
     Bytes body;
-    // Used only by send_all().
+    // The head that travels in the envelope instead of the body. Used only by send_all().
     StreamHead beside{};
   };
 
-  // Starts as if `before` messages had been sent and received on each pair.
+  // Starts as if `before` messages had been exchanged with each peer in each direction. `acked` is
+  // the message kind of a bare acknowledgement, which is one without a payload.
   explicit Streams(uint32_t nodes, uint32_t before = 0, Kind acked = Kind::acked)
       : acked_(acked), peers_(nodes, Peer{before, before, before, before, 0, {}, 0}) {}
 
@@ -60,6 +63,7 @@ class Streams {
   // Our messages that the peer has not acknowledged yet, oldest first.
   std::deque<Sent>& unacked(NodeId to) { return peers_[to.value].unacked; }
   size_t unacked_bytes(NodeId to) const { return peers_[to.value].unacked_bytes; }
+  // Whether the peer has acknowledged our message with this number.
   bool has(NodeId peer, uint32_t number) const {
     return !is_after(number, peers_[peer.value].acked);
   }

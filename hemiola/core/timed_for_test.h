@@ -1,4 +1,5 @@
-// For tests: limits on elapsed time hold only on an idle machine, so only a bench enforces them.
+// For tests: limits on elapsed time hold only on an idle machine, so tests enforce them only when
+// they run as a benchmark.
 #pragma once
 
 #include <cstdlib>

@@ -1,4 +1,5 @@
-// The interface through which a worker talks to its node's state machines.
+// The interface through which a worker (a training thread) talks to the state machines that
+// implement its node's protocols (core/state_machine.h).
 //
 // Training code is easiest to write with blocking calls, but state machines never block. A worker
 // therefore posts a Call and waits for it through a WorkerPort. In net/ the worker is a thread and
@@ -22,16 +23,16 @@ class WorkerPort {
   virtual void post(Call& call) = 0;
 
   // Blocks until the call is done. Throws Error if the call has failed. Throws JobEnded if the job
-  // ends or its membership changes first, after which no state machine accesses the call.
+  // ends or its set of nodes changes first, after which no state machine accesses the call.
   virtual void wait(Call& call) = 0;
 
-  // The driver's time; virtual in the simulator.
+  // The current time, which is virtual in the simulator.
   virtual Instant now() = 0;
 
   // Reports the duration of a computation. The simulator advances virtual time; net/ does nothing.
   virtual void spend(Duration cost) = 0;
 
-  // Lets time pass under both drivers, for example between two attempts.
+  // Waits for this long, in real or in virtual time, for example between two attempts.
   virtual void sleep(Duration time) = 0;
 
   void call(Call& call) {

@@ -23,9 +23,9 @@ namespace hemiola::test {
 
 enum class Fault : uint8_t {
   none,
-  crash,  // stops before the call (a write: halfway); all later calls fail
-  full,   // the call fails with ENOSPC (a write: halfway); later calls succeed
-  stays_full,
+  crash,       // stops before the call (a write: halfway); all later calls fail
+  full,        // the call fails with ENOSPC (a write: halfway); later calls succeed
+  stays_full,  // this call and all later ones fail with ENOSPC
 };
 
 // Counts the calls that change the disk, from 0.
@@ -33,7 +33,7 @@ enum class Fault : uint8_t {
 class FaultyDisk final : public FileStore {
  public:
   struct Plan {
-    uint64_t at = UINT64_MAX;
+    uint64_t at = UINT64_MAX;  // the number of the call at which the fault occurs
     Fault fault = Fault::none;
     uint64_t seed = 1;                  // decides what lose_power() loses
     std::chrono::milliseconds slow{0};  // how long each write and each sync takes
@@ -107,7 +107,8 @@ class FaultyDisk final : public FileStore {
     return std::filesystem::is_directory(path) ? 0 : ENOENT;
   }
 
-  // Loses some of the last unsynced names, and some bytes at the end of unsynced files.
+  // Simulates a power failure. It undoes some of the latest unsynced changes to each folder, and
+  // cuts some bytes off the end of unsynced files.
   void lose_power() const {
     const std::lock_guard lock(mutex_);
     for (const auto& [path, synced] : unsynced_) {
@@ -159,6 +160,7 @@ class FaultyDisk final : public FileStore {
     std::unique_ptr<File> real_;
   };
 
+  // Counts a call, and returns the error to inject into it, or 0.
   int step() const {
     if (dead_) return EIO;
     const uint64_t call = calls_++;
@@ -186,7 +188,7 @@ class FaultyDisk final : public FileStore {
   mutable Random random_;
   mutable uint64_t calls_ = 0;
   mutable bool dead_ = false;
-  mutable std::map<std::string, uint64_t> unsynced_;  // files: how many bytes are safe
+  mutable std::map<std::string, uint64_t> unsynced_;  // by file: its durable bytes
   mutable std::map<std::string, std::vector<std::function<void()>>> undo_;  // by folder
 };
 

@@ -1,4 +1,5 @@
-// Files for this folder's tests.
+// Helpers for tests that read files: compressing text, running tasks on threads, capturing error
+// messages and finding data sets.
 #pragma once
 
 #include <bzlib.h>
@@ -69,7 +70,8 @@ std::string error_of(Doing&& doing) {
   return "no error";
 }
 
-// The path of a public data set beside the project, or empty if it is missing.
+// The path of a public data set in a folder shared/data above the working directory, or an empty
+// string if it is missing.
 inline std::string shared_data(const std::string& name) {
   std::filesystem::path folder = std::filesystem::current_path();
   for (; folder.has_relative_path(); folder = folder.parent_path()) {

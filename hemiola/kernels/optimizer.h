@@ -1,8 +1,8 @@
 // One step of a row optimizer (core/row_optimizer.h) on one row.
 //
-// The owner of a row applies each gradient, and a node with a cached copy applies the same step to
-// its copy. Both must get the same bits on any machine, so products are not fused into sums and
-// the order of every sum is fixed.
+// The node that owns a row applies each gradient, and a node with a cached copy applies the same
+// step to its copy. Both must get the same bits on any machine, so products are not fused into sums
+// and the order of every sum is fixed.
 #pragma once
 
 #include <cstddef>
@@ -12,7 +12,8 @@
 
 namespace hemiola {
 
-// The part of an optimizer that changes during training. It travels with each push.
+// The part of an optimizer that changes during training. It travels with each push, in which a
+// worker sends gradients to a table.
 struct OptimizerStep {
   float learning_rate = 0;
   float step_size = 0;  // the learning rate, for Adam multiplied by the correction of its bias

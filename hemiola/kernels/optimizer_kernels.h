@@ -1,13 +1,14 @@
-// The row optimizers of one instruction set; optimizer.cc selects them. This header must not
-// contain inline functions (see vec_kernels.h).
+// The optimizers for the rows of a table (core/row_optimizer.h), compiled for one instruction set;
+// optimizer.cc selects them. This header must not contain inline functions (see vec_kernels.h).
 #pragma once
 
 #include <cstddef>
 
 namespace hemiola {
 
-// Each kernel takes one step on a row of `dim` values, which its state follows. All instruction
-// sets give the same bits. The constants are those of RowOptimizer and OptimizerStep.
+// Each kernel takes one step on a row, which consists of `dim` values followed by the optimizer's
+// state. All instruction sets give the same bits. The constants are those of RowOptimizer and
+// OptimizerStep.
 struct OptimizerKernels {
   static const OptimizerKernels baseline, avx2, avx512;  // kernels/vec.h
 

@@ -1,5 +1,6 @@
-// The table that the supervisor (supervisor.h) prints after a job in which nodes were lost, left or
-// were restarted. It has one line for each process.
+// The table that is printed after a job in which nodes were lost, left or were restarted. It comes
+// from the supervisor (supervisor.h), the process that starts the nodes. It has one line for each
+// process.
 #pragma once
 
 #include <cstdint>
@@ -10,7 +11,7 @@ namespace hemiola {
 
 struct NodeEnd {
   uint32_t node = 0;
-  int process = 0;
+  int process = 0;  // its process id
   std::string host;
   std::string how;        // such as "done" or "signal 9 (Killed)"
   double after = 0;       // seconds since the job was launched

@@ -2,7 +2,7 @@
 // Kubernetes. Hemiola's own supervisor, which would tell each process how to join, is then absent.
 // Each process knows only its rank and the address of node 0 (find_place() in hemiola/launch.h),
 // and derives the rest of its NodePlace: where to listen, under which name the others can reach it,
-// and the job's secret.
+// and the secret with which nodes authenticate each other.
 #pragma once
 
 #include <string>
@@ -24,13 +24,15 @@ void check_connection_options(const EngineConfig& config, bool launched);
 // changing it. Throws Error.
 std::vector<NamedSetting> settings_in(const Environment& environment);
 
-// The secret is read from `cluster.secret_file`. Without that setting, all nodes must be on one
-// machine, where they use the secret of their user (secret.h). Throws Error.
+// Builds this process's NodePlace from what the launcher has told it. The secret is read from
+// `cluster.secret_file`. Without that setting, all nodes must be on one machine, where they use the
+// secret of their user (secret.h). Throws Error.
 NodePlace external_place(const LaunchPlace& launched, const EngineConfig& config,
                          EventStream& events);
 
-// Without an external membership store, node 0 holds the membership, and the job ends with it. If
-// the job would survive the loss of other nodes, this logs a warning that says what to set.
+// Without an external membership store, node 0 holds the membership (the list of the job's nodes),
+// and the job ends with it. If the job would survive the loss of other nodes, this logs a warning
+// that says what to set.
 void warn_if_job_depends_on_node_0(const EngineConfig& config, EventStream& events);
 
 }  // namespace hemiola

@@ -14,8 +14,8 @@
 namespace hemiola {
 
 struct JobResult {
-  bool user_program = false;
-  uint32_t nodes = 1;  // at the start of the job
+  bool user_program = false;  // the nodes run a user's own program, not a built-in model
+  uint32_t nodes = 1;         // at the start of the job
   NodeProcess::Clock::time_point start_time = NodeProcess::Clock::now();
 
   bool done = false;           // some node has reported that the job has ended gracefully
@@ -25,8 +25,8 @@ struct JobResult {
   const NodeProcess* first_failed = nullptr;
 };
 
-// True if the process was killed or removed, or has lost its peers. The job itself may be sound
-// then, so that another attempt can succeed.
+// True if the process was killed or was removed from the job, or has lost its peers. The job itself
+// may be sound then, so that another attempt can succeed.
 bool failed_transiently(const NodeProcess& process);
 
 // Returns the job's exit code (core/exit_status.h). If it has failed, `on_failure` gets a RunFailed

@@ -1,11 +1,13 @@
-// A node's *order* is the first message from the supervisor (supervisor.h) to a process that it has
-// started. It holds the job's settings and the node's place in the job. It is sent over the node's
-// control connection and not passed in arguments or environment variables, because it contains the
-// job's secret.
+// A node's *order* is the first message that a node's process gets from the supervisor
+// (supervisor.h), which has started it. It holds the job's settings and tells the node how to join
+// (node_place.h). It is sent over the node's control connection, a socket to the supervisor, and
+// not passed in arguments or environment variables, because it contains the secret that
+// authenticates the job's nodes.
 //
 // On the connection an order is its size in four bytes, followed by encode(order). After it the
-// supervisor sends only single bytes, the requests of net/leave_requests.h. The messages in the
-// other direction are in node_outcome.h. Over ssh, the frames of remote_link.h follow instead.
+// supervisor sends only single bytes, which ask the node to leave or to end the job
+// (net/leave_requests.h). The messages in the other direction are in node_outcome.h. Over ssh, the
+// frames of remote_link.h follow instead.
 #pragma once
 
 #include <cstdint>
@@ -30,9 +32,9 @@ struct NodeOrder {
   std::string name;    // of the job
   uint32_t nodes = 1;  // at the start of the job
 
-  // These two are for whoever starts the process, which on another host is the wrapper
-  // (remote_link.h).
-  bool user_program = false;  // see LaunchOptions::command
+  // These two are for whoever starts the process, which on another host is a wrapper process that
+  // ssh runs there (remote_link.h).
+  bool user_program = false;  // it runs a user's own program, not a built-in model
   Environment environment;    // variables to add, such as RANK
 };
 

@@ -2,9 +2,10 @@
 //
 // The supervisor must know whether a process has finished the job, has left it, was removed from it
 // or has failed. An exit code cannot say this, because a user program has exit codes of its own and
-// may keep running long after the job. So a node reports on its control connection:
+// may keep running long after the job. So a node reports on its control connection, a socket to the
+// supervisor:
 //
-//   'j'                            it joins the job, and from now on owes an outcome
+//   'j'                            it joins the job, and must later report an outcome
 //   'f'                            it has seen the end of the job and is writing its results
 //   'r' status code size reason    its outcome: one byte each, four bytes, and `size` bytes of text
 //

@@ -1,6 +1,10 @@
 // What a process must know to become a node of a job: its number, where it listens, how it finds
-// the other nodes, and the secret that admits it. The supervisor computes this for the processes
-// that it starts (places.h); under an external launcher each process derives it (external.h).
+// the other nodes, and the secret that admits it. Hemiola's own launcher, the supervisor, computes
+// this for the processes that it starts (places.h). Under an external launcher such as Slurm, each
+// process derives it (external.h).
+//
+// The *membership* is the list of the job's current nodes, and the membership store is the service
+// that holds it.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
-// One process of a node, as the supervisor (supervisor.h) sees it: a child on this machine, or an
-// ssh client that stands for a process on another one.
+// One process of a node, as seen by the supervisor (supervisor.h), which starts and restarts the
+// nodes. It is a child on this machine, or an ssh client that stands for a process on another one.
 //
 // The class starts the process, sends it its order (the job's settings, node_order.h) and later
 // requests, and combines what it has reported (node_outcome.h) with its exit status into one answer
@@ -10,8 +10,9 @@
 //    killed if SIGKILL or SIGTERM has ended it, and in all other cases it has failed.
 //  - A built-in node (`hemiola node`) counts as killed whenever a signal has ended it.
 //
-// A user program runs in a process group of its own, so that signals reach the children of a script
-// and these end with it. A built-in node stays in the supervisor's group, where Ctrl-Z reaches it.
+// A user program (one that is written against Hemiola's API) runs in a process group of its own, so
+// that signals reach the children of a script and these end with it. A built-in node stays in the
+// supervisor's group, where Ctrl-Z reaches it.
 #pragma once
 
 #include <sys/types.h>
@@ -51,6 +52,7 @@ class NodeProcess {
   NodeProcess(const NodeOrder& order, const NodeCommand& command);
 
   uint32_t node() const { return node_; }
+  // Distinguishes successive processes of the same node.
   uint64_t instance() const { return instance_; }
   bool came_later() const { return came_later_; }  // it was started after the job's first nodes
   pid_t pid() const { return pid_; }
@@ -71,6 +73,7 @@ class NodeProcess {
   bool reap();
 
   // As of the last read_reports(). Over ssh only the outcome is known, and only after the end.
+  // finishing() means that the node has seen the end of the job.
   bool joined() const { return !user_program_ || reports_.joined(); }
   bool finishing() const { return reports_.finishing(); }
   const std::optional<NodeOutcome>& outcome() const { return reports_.outcome(); }
@@ -81,14 +84,16 @@ class NodeProcess {
   // Asks the node to end the job. A user program that is not in the job does not read requests, so
   // it is also sent `signal`.
   void interrupt(int signal);
-  // True if interrupt() has sent a signal, or if the remote wrapper may have.
+  // True if interrupt() has sent a signal, or if the wrapper process that runs the node on a remote
+  // host may have.
   bool got_signal() const { return got_signal_; }
   // Kills the process and waits for it.
   void kill();
 
   // These do nothing unless the process runs on another host (remote_link.h). The first three
-  // return what read_reports() has collected; that stops reading while much output has not been
-  // taken.
+  // return what read_reports() has collected: the node's standard output, its events, and its
+  // proposals to change the membership (the list of the job's nodes). Reading pauses while much
+  // output has not been taken.
   std::string take_output() { return std::exchange(output_, {}); }
   std::string take_events() { return std::exchange(events_, {}); }
   std::vector<Outbox::Proposal> take_proposals() { return std::exchange(proposals_, {}); }

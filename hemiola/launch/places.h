@@ -1,4 +1,5 @@
-// Where the nodes of a supervised job run, listen and find each other.
+// Where the nodes of a job run, listen and find each other, if Hemiola's own launcher (the
+// supervisor) starts them.
 //
 // On one machine the nodes use Unix sockets in a private folder, and a helper process stores the
 // membership, which is the list of the job's nodes. On several hosts they use TCP, and the
@@ -34,15 +35,16 @@ class LaunchPlaces {
   std::optional<Membership>& held_membership() { return held_membership_; }
   bool user_program() const { return common_.user_program; }
 
-  // What the store holds, with generation 0 if the nodes have not met yet. Returns nothing
-  // if the job has no store or if that does not answer.
+  // The membership that is currently stored. Its generation (version number) is 0 if the nodes have
+  // not met yet. Returns nothing if the job has no store or if that does not answer.
   std::optional<Membership> stored_membership() const;
   // Also true if the membership is unknown.
   bool job_has_begun() const;
 
   NodeCommand command_for(uint32_t node) const;
-  // The order for a new process of this node, which has had `restarts` processes before. Each
-  // process gets a new address, because its predecessor may still be using the old one.
+  // The order for a new process of this node, which has had `restarts` processes before. `later` is
+  // set if it joins a job that has already begun. Each process gets a new address, because its
+  // predecessor may still be using the old one.
   NodeOrder order_for(uint32_t node, bool later, uint32_t restarts);
 
  private:

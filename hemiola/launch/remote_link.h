@@ -1,5 +1,6 @@
-// The link between the supervisor and the *wrapper* of a node on another host. The wrapper is the
-// process that ssh starts there, and it starts the node.
+// The link between the supervisor, which starts and restarts the nodes of a job, and the *wrapper*
+// of a node on another host. The wrapper is the process that ssh starts there, and it starts the
+// node.
 //
 // The supervisor holds the membership (the list of nodes) of a job on several hosts, so that the
 // job survives the loss of any node. The hosts may not be able to connect to the supervisor's
@@ -43,7 +44,7 @@ class WriteQueue {
 
   // A descriptor to poll for POLLOUT, or -1 if nothing waits.
   int waiting_fd() const { return bytes_.empty() ? -1 : fd_; }
-  // If so, the caller should stop reading from whoever produces the bytes.
+  // While it is full, the caller should stop reading from whoever produces the bytes.
   bool full() const { return bytes_.size() >= kCapacity; }
   static constexpr size_t kCapacity = 64 << 10;
 
@@ -93,7 +94,7 @@ class RemoteLink {
   // Reads once, and returns the frames that are now complete. Does not block.
   std::vector<LinkFrame> receive();
   bool readable() const;
-  // The other end has closed the link, or has sent nonsense.
+  // The other end has closed the link, or has sent malformed data.
   bool closed() const { return closed_; }
   // The other end has started, but nothing has come from it for kSilenceLimit.
   bool silent() const;

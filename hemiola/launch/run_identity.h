@@ -1,8 +1,10 @@
-// Which run a job is: the folder that it writes to, and the checkpoint that it resumes from.
+// Identifies a run (one execution of a job) by the folder that it writes to and the checkpoint that
+// it resumes from.
 //
-// One process decides this for all nodes. The supervisor passes the decision on to each node that
-// it starts. Under an external launcher node 0 decides, and the others receive the decision with
-// the list of the job's nodes, so the nodes need not share a file system.
+// One process decides this for all nodes. Hemiola's own launcher, the supervisor, passes the
+// decision on to each node that it starts. Under an external launcher such as Slurm, node 0
+// decides, and the others receive the decision with the list of the job's nodes, so the nodes need
+// not share a file system.
 #pragma once
 
 #include <string>

@@ -1,9 +1,10 @@
 // The secret of a job. A node must prove in the handshake that it knows the secret, so that no
 // other user or machine can join the job.
 //
-// The supervisor generates a new secret for each job and sends it to its nodes. Under an external
-// launcher the nodes must find the same secret by themselves: in a file that the user names, or, on
-// one machine, in a file that only their user can read.
+// Hemiola's own launcher, the supervisor, generates a new secret for each job and sends it to its
+// nodes. Under an external launcher such as Slurm, the nodes must find the same secret by
+// themselves: in a file that the user names, or, on one machine, in a file that only their user can
+// read.
 #pragma once
 
 #include <string>

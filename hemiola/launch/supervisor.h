@@ -3,7 +3,7 @@
 // The nodes of a job handle a lost node among themselves, but somebody has to start a replacement,
 // restart the job if all nodes are lost, and make sure that no process outlives it. The supervisor
 // does that. It takes no part in training. It starts one process per node (node_process.h), sends
-// each a message with the job's settings and its place in the job (node_order.h), and then waits in
+// each a message with the job's settings and how to join it (node_order.h), and then waits in
 // a single-threaded loop for reports, exits, signals and the user's requests to add or remove nodes
 // (control_socket.h). It also stores the *membership*, which is the list of the job's nodes, so
 // that the job survives the loss of any node (places.h).

@@ -1,4 +1,5 @@
-// What the supervisor concludes from the command of a user program.
+// `hemiola run` starts a user's own program once per node. These functions examine that program's
+// command line for the supervisor, which is the process that starts the nodes.
 #pragma once
 
 #include <string>

@@ -1,4 +1,5 @@
-// A real etcd with members that tests start and kill.
+// Runs a real etcd cluster on this machine, whose members (server processes) tests can kill and
+// restart.
 #pragma once
 
 #include <fcntl.h>

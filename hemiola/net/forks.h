@@ -4,7 +4,8 @@
 
 namespace hemiola::net {
 
-// From now on, such children drop the sockets of nodes. It is defined in socket.cc.
+// After this call, such children close the sockets that connect the nodes of a job. The function is
+// defined in socket.cc.
 void close_sockets_in_forks();
 
 }  // namespace hemiola::net

@@ -1,10 +1,12 @@
-// The wire format of a message on a link, and the parser that splits a byte stream into messages.
-// Each frame is a header of 32 bytes followed by the body:
+// The wire format of a message on a connection between two nodes, and the parser that splits a byte
+// stream into messages. Each frame is a header of 32 bytes followed by the body:
 //
 //   0  u16 magic "HM"     2  u16 wire version   4  u32 length of the body   8  u16 kind
 //  10  u16 header check  12  u32 sender        16  u32 generation          20  u32 checksum of body
 //  24  u32 number in the stream                28  u32 last number acknowledged
 //
+// The kind is the type of the message. The generation is a number that grows whenever the job's set
+// of nodes changes. The last two fields are for resending after a reconnection (core/streams.h).
 // All numbers are little-endian. The header check covers the other 30 bytes: it detects garbage
 // before the parser believes the length.
 #pragma once

@@ -1,5 +1,6 @@
 // The handshake in which two nodes prove to each other that they know the job's secret. A
-// connection gets no buffers until the handshake has succeeded, so strangers cannot exhaust memory.
+// connection gets no buffers until the handshake has succeeded, so unauthenticated clients cannot
+// exhaust memory. The *dialler* is the node that opens the connection.
 //
 //   dialler                      acceptor
 //   hello, nonce d    ------->
@@ -25,9 +26,11 @@
 
 namespace hemiola::net {
 
+// Why a connection is refused. Most values name the property on which the two nodes disagree.
 enum class Refusal : uint8_t { none, version, job, nodes, secret, rank, encryption, busy };
 
-// Packed, little-endian. Magic, version and step keep their place in all later versions.
+// One message of the handshake, packed and little-endian. `magic`, `version` and `step` keep their
+// offsets in all later versions.
 struct Block {
   enum class Step : uint8_t { hello = 1, proof = 2, commit = 3, refuse = 4 };
 
@@ -74,11 +77,12 @@ class Handshake {
     bool other_job = false;      // failed, because the peer belongs to another job
   };
 
-  // `taken`: there is already a connection to peer(); matters only to the lower NodeId.
+  // Handles the peer's next block. `taken` says that there is already a connection to peer(), which
+  // matters only on the node with the lower NodeId.
   Outcome on(const Block& block, bool taken);
 
   bool dialled() const { return dialled_; }
-  // An acceptor does not know its peer before the hello: UINT32_MAX.
+  // On an acceptor this is UINT32_MAX until the hello has arrived.
   NodeId peer() const { return peer_; }
   // A key for this connection that only these two nodes know. REQUIRES: done.
   std::array<uint8_t, 32> session_key() const;
@@ -91,6 +95,7 @@ class Handshake {
   Outcome refuse(Refusal refusal, const Block& theirs) const;
   Refusal judge(const Block& hello) const;
   std::string sentence(Refusal refusal, const Block& theirs, bool by_them) const;
+  // The HMAC of `purpose`, the job's name and both hellos.
   std::array<uint8_t, 32> seal(const char* purpose) const;
   Block block(Block::Step step) const;
   bool i_decide() const { return identity_->self < peer_; }

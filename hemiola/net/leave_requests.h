@@ -1,6 +1,6 @@
 // Receives requests to leave the job: SIGINT, SIGTERM, SIGHUP, SIGUSR1, or a command from the
-// launcher. The first request makes the process shut down gracefully. The effect of a second signal
-// depends on who started the process.
+// launcher, the process that has started the nodes. The first request makes the process shut down
+// gracefully. The effect of a second signal depends on who started the process.
 #pragma once
 
 #include <chrono>
@@ -23,6 +23,7 @@ class SignalTimes {
   using Clock = std::chrono::steady_clock;
   enum class Is : uint8_t { first, same, second };
 
+  // Says whether a signal is the first request, a repetition of it, or a second request.
   Is heard(Clock::time_point now) {
     if (!first_) {
       first_ = now;
@@ -57,10 +58,13 @@ class LeaveRequests {
   LeaveRequests(const LeaveRequests&) = delete;
   LeaveRequests& operator=(const LeaveRequests&) = delete;
 
-  // Sets the listener. While there is none, a user's signal ends the process at once, because there
-  // is nothing to shut down yet, and a launcher's request is kept for the listener.
+  // Sets the listener, the function that receives the requests. While there is none, a user's
+  // signal ends the process at once, because there is nothing to shut down yet, and a launcher's
+  // request is kept for the listener.
   void set_handler(std::function<void(LeaveAsked)> to);
-  bool asked(bool whole_job, bool may_wait = false);  // false: it waits for the listener
+  // Makes a request that this node leaves, or that the whole job ends. With `may_wait` the node
+  // stays until the job can spare it.
+  bool asked(bool whole_job, bool may_wait = false);  // false: kept until there is a listener
   // Call this when the node has seen the end of its job. The process is then shutting down anyway,
   // so later requests are ignored and the launcher is told to wait for it.
   void finish();

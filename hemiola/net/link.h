@@ -1,4 +1,5 @@
-// One authenticated connection to a peer, which sends and receives frames with or without TLS.
+// One authenticated connection to a peer, which sends and receives frames (messages with a header;
+// see framing.h) with or without TLS.
 //
 // Synchronous training (hemiola/exact_steps.h) keeps megabytes of model data in flight, and a
 // heartbeat that waited behind them would make a healthy node look silent. Its messages are
@@ -6,7 +7,8 @@
 // other message waits. Any other message waits at most for the bulk frame that has been started,
 // and for what the kernel holds unsent.
 //
-// Thread safety: only the holder of the node's loop lock (loop_lock.h) may use it. It never blocks.
+// Thread safety: only the thread that is running the node's event loop (loop_lock.h) may use it. It
+// never blocks.
 #pragma once
 
 #include <cstdint>
@@ -40,6 +42,7 @@ class Link {
   // True if messages can be sent: any encryption is set up.
   bool ready() const { return !tls_ || tls_->ready(); }
 
+  // Queues a message for flush(). The arguments other than `body` are fields of the frame's header.
   void add(Kind kind, Generation generation, const Bytes& body, StreamHead stream = {});
 
   // Sends as much as the socket takes.
@@ -64,7 +67,8 @@ class Link {
     if (broken_.empty()) broken_ = std::move(why);
   }
 
-  // Call this when all bytes are sent: the peer then reads an end.
+  // Closes the sending direction, so that the peer reads the end of the stream. Call this when all
+  // bytes are sent.
   void end_sending();
 
  private:

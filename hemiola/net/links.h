@@ -4,9 +4,9 @@
 // Until a connection has proved that it knows the job's secret, it costs only a file descriptor and
 // a few hundred bytes. At most `max_strangers` may try at once, for at most `hello_ms` each.
 //
-// Thread safety: only the holder of the node's loop lock (loop_lock.h) may use it. The LinkSink,
-// which receives what happens, is called only from ready(), read_on(), tick() and settle(), and may
-// itself call send() and dial().
+// Thread safety: only the thread that is running the node's event loop (loop_lock.h) may use it.
+// The LinkSink, which receives what happens, is called only from ready(), read_on(), tick() and
+// settle(), and may itself call send() and dial().
 #pragma once
 
 #include <functional>
@@ -69,7 +69,7 @@ class Links {
   // peer is being dialled, else it is dropped. Throws Error if the body exceeds a frame.
   void send(NodeId to, Kind kind, Generation generation, Bytes body, StreamHead stream = {});
 
-  // Handles an event of a socket.
+  // Handles the epoll events of the socket that is registered with the poller under `token`.
   void ready(uint64_t token, uint32_t events, Instant now);
   // Continues to read from the sockets that had more data than one pass of the loop may read.
   void read_on(Instant now);
@@ -82,7 +82,8 @@ class Links {
   void tick(Instant now);
   Instant next_tick() const { return next_tick_; }
 
-  // Bytes that wait to be sent, without bulk messages (link.h).
+  // Bytes that wait to be sent, without the large, low-priority messages of synchronous training
+  // ("bulk" in link.h).
   size_t backlog() const { return backlog_; }
   const LinkStats& stats() const { return stats_; }
   size_t connections() const { return connections_.size(); }
@@ -108,6 +109,7 @@ class Links {
   void up(Connection& connection, Instant now);
   void receive(Connection& connection, bool to_the_end, Instant now);
   void arrived(Connection& connection, Envelope&& envelope);
+  // Reports an empty heartbeat when a large message that is arriving has delayed the real one.
   void stand_in_for_heartbeat(Connection& connection, Instant now);
   std::vector<WaitingMessage> take_waiting(Peer& peer);
   void flush(Connection& connection);

@@ -1,8 +1,9 @@
-// The lock on a node's event loop. Only its holder may touch the state machines, links and timers.
+// The lock on a node's event loop, which different threads run at different times (node.h). Only
+// its holder may touch the protocols' state machines, the connections and the timers.
 //
-// All operations are sequentially consistent, and Node relies on that: a thread that queues a call
-// and fails to take the lock may return, because the holder checks the queue again after it has
-// released the lock.
+// All operations are sequentially consistent, and Node relies on that: a thread that queues a
+// request for the loop and fails to take the lock may return, because the holder checks the queue
+// again after it has released the lock.
 #pragma once
 
 #include <atomic>

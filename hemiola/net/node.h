@@ -1,12 +1,12 @@
 // Runs a node's protocols, which are the state machines in its NodeCore (core/node_core.h), on real
 // sockets, timers and worker threads. sim::World is its simulated counterpart.
 //
-// Whichever thread holds the loop lock runs the event loop: it takes events from the poller, passes
-// them to the core, and carries out the effects that it returns, such as messages to send. Usually
-// that is the thread in run(). But a worker that posts a call (a blocking request to a state
-// machine) takes the lock if it is free, and runs the loop itself until the call is complete, so
-// that no thread has to wake another between a request and its answer. Such a worker is called the
-// driver, and there is at most one.
+// Whichever thread holds the loop lock (loop_lock.h) runs the event loop: it takes events from the
+// poller (an epoll wrapper), passes them to the core, and carries out the effects that it returns,
+// such as messages to send. Usually that is the thread in run(). But a worker that posts a call (a
+// blocking request to a state machine) takes the lock if it is free, and runs the loop itself until
+// the call is complete, so that no thread has to wake another between a request and its answer.
+// Such a worker is called the driver, and there is at most one.
 //
 // Threads sleep in the poller or on a futex. Only the driver may poll briefly first
 // (spin_policy.h).
@@ -54,8 +54,8 @@ struct NodeOptions {
 
   // Called by the thread that runs the loop, so it must not block. Empty: no log.
   std::function<void(Level, std::string_view)> log;
-  // Sends a proposal to the membership store, which answers through Node::post_event. Must not
-  // block.
+  // Proposes a new membership (the list of the job's nodes) to the service that stores it by
+  // compare-and-swap, which answers through Node::post_event. Must not block.
   std::function<void(Outbox::Proposal)> propose;
 };
 
@@ -78,11 +78,13 @@ class Node final : private LinkSink {
   Node(const Node&) = delete;
   Node& operator=(const Node&) = delete;
 
-  // Runs the job in the calling thread, starting with TimerFired{cluster, 0}. When it returns, all
-  // workers have ended and all links are closed. Call it once.
+  // Runs the job in the calling thread, starting with a timer event that makes the cluster state
+  // machine join the job. When it returns, all workers have ended and all links are closed. Call it
+  // once.
   JobOver run();
 
-  // Ends this node's job with JobOver{false, reason}. From any thread, also before run().
+  // Ends the job on this node as failed, so that run() returns `reason`. From any thread, also
+  // before run().
   void stop(std::string reason);
   // Like stop("interrupted"), but safe in a signal handler.
   void interrupt();
@@ -91,8 +93,9 @@ class Node final : private LinkSink {
   // run().
   void post_event(Event event);
 
-  // Like WorkerPort::call, for threads that are not workers. The call is not interrupted by a
-  // membership change. Throws Error if the call fails, and JobEnded if the job ends first.
+  // Makes a blocking call, as a worker does with WorkerPort::call, from a thread that is not a
+  // worker. The call is not interrupted by a membership change. Throws Error if the call fails, and
+  // JobEnded if the job ends first.
   void call(Call& call);
   // Runs `work` in a separate thread, which may use call() and must return when that throws
   // JobEnded. Call this before run(), which joins the thread.
@@ -122,10 +125,14 @@ class Node final : private LinkSink {
   void handle(Event event);
   void carry_out();
   void complete(Call& call);
+  // A Notice is an event that a state machine emits for its own node, such as JobStarted.
   void on_notice(const Notice& notice);
   void start_workers();
   void stop_workers();
+  // Joins the workers that stop_workers() has told to stop, and reports that they have.
   void end_parting();
+  // Cancels all timers but those of the cluster state machine. The other state machines are created
+  // anew for each membership.
   void forget_timers_of_shared_state();
   void take_external_events();
   bool halted() const { return over_ || parting_; }
@@ -172,7 +179,8 @@ class Node final : private LinkSink {
   WorkerId first_worker_;
   std::vector<std::unique_ptr<WorkerThread>> worker_threads_;  // by worker - first_worker_
   JobOver result_;
-  // The worker that waits in the poller; the gate is closed while there is one.
+  // The worker that waits in the poller. While there is one, events do not wake the thread in
+  // run().
   WorkerThread* driver_ = nullptr;
   SpinPolicy spin_policy_;  // for the driver
 
@@ -184,8 +192,8 @@ class Node final : private LinkSink {
   std::atomic<uint32_t> live_workers_{0};
   std::atomic<bool> interrupted_{false};
   std::atomic<bool> stop_requested_{false};
-  // Guards stop_reason_, external_events_, writes of over_ and parting_, and the end of calls of
-  // kNoWorker.
+  // Guards stop_reason_, external_events_, writes of over_ and parting_, and the completion of
+  // calls from threads that are not workers.
   std::mutex mutex_;
   std::condition_variable over_changed_;
   std::string stop_reason_;

@@ -2,9 +2,10 @@
 //
 // Two kinds of thread wait here, and an event should wake only one of them. So there are two nested
 // epoll instances. The inner one holds the sockets and the timer; a worker that runs the event loop
-// (the driver) waits on it directly. The loop's own thread waits on the outer one (the gate), which
-// reports the inner events only while it is open. A driver closes the gate, and then knows that its
-// events wake no other thread. The inner events are edge-triggered.
+// (the driver) waits on it directly. The loop's own thread waits on the outer one, called the
+// *gate* because it can be opened and closed: it reports the inner events only while it is open. A
+// driver closes the gate, and then knows that its events wake no other thread. The inner events are
+// edge-triggered.
 //
 // Thread safety: any thread may call the kicks, wait_at_gate() and now(). The other methods are
 // called one at a time, by the thread that runs the event loop (loop_lock.h) or by the driver.
@@ -22,7 +23,8 @@ namespace hemiola::net {
 
 class Poller {
  public:
-  // Tokens of the poller's own events; sockets have smaller ones.
+  // A token is the number that identifies the source of an event. These are the tokens of the
+  // poller's own events; sockets have smaller ones.
   static constexpr uint64_t kKick = ~uint64_t{0};
   static constexpr uint64_t kTimer = ~uint64_t{0} - 1;
 

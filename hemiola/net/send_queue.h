@@ -1,5 +1,5 @@
-// The bytes that wait to be sent over one link, in order: small frames are copied into one buffer,
-// large bodies are kept by reference.
+// The bytes that wait to be sent over one connection, in order. Small messages are copied into one
+// buffer, and large bodies are kept by reference.
 #pragma once
 
 #include <sys/uio.h>
@@ -21,7 +21,7 @@ class SendQueue {
 
   void add(std::span<const std::byte> header, const Bytes& body);
 
-  // The first parts of the queue, for one gathered write. Returns their number.
+  // Describes the first parts of the queue in `into`, for one vectored write. Returns their number.
   size_t parts(std::span<iovec> into) const;
   // Removes the first `bytes` bytes, which were sent.
   void sent(size_t bytes);

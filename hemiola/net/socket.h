@@ -1,4 +1,4 @@
-// File descriptors that close themselves, and the sockets that links are made of.
+// File descriptors that close themselves, and the sockets that connect the nodes of a job.
 #pragma once
 
 #include <string>

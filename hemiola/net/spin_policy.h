@@ -1,4 +1,5 @@
-// Decides whether a worker polls briefly for its answer before it sleeps.
+// Decides whether a worker thread that waits for an answer from another node polls briefly (spins)
+// before it sleeps.
 //
 // Sleeping and being woken costs both processes a few microseconds, and tens of microseconds on an
 // idle core, which is often more than the answer takes. But polling without success wastes the

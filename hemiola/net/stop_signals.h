@@ -17,7 +17,8 @@
 
 namespace hemiola::net {
 
-// The signals are caught while an object of this class exists. Then the earlier handlers return.
+// The signals are caught while an object of this class exists. Afterwards the earlier handlers are
+// restored.
 class StopSignals {
  public:
   StopSignals();  // throws Error

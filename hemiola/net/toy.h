@@ -22,8 +22,8 @@ struct Toy {
   uint32_t workers = 1;                // on each node
 };
 
-// As StateMachineId::cluster: connects all nodes and starts their workers; the job ends when all
-// workers have called Finish.
+// Replaces the real cluster state machine: it connects all nodes and starts their workers; the job
+// ends when all workers have called Finish.
 class ToyCluster : public StateMachine {
  public:
   struct Finish : Call {
@@ -55,7 +55,8 @@ class ToyCluster : public StateMachine {
   }
 
  private:
-  // Workers start when all nodes have this generation, because messages of another one are dropped.
+  // Adopts the list of all nodes as generation (version) 1. Workers start only when all nodes have
+  // done so, because messages of another generation are dropped.
   void enter(Outbox& out) {
     Membership membership{Generation{1}, {}};
     for (uint32_t i = 0; i < toy_.addresses.size(); ++i) {
@@ -79,7 +80,8 @@ class ToyCluster : public StateMachine {
   std::vector<Call*> finished_;
 };
 
-// As StateMachineId::table: sends a body to a node, which sends it back.
+// Replaces the state machine of the parameter tables: it sends a body to a node, which sends it
+// back.
 class ToyEcho : public StateMachine {
  public:
   struct Echo : Call {

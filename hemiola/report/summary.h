@@ -23,7 +23,8 @@
 
 namespace hemiola {
 
-// Seconds, summed over workers.
+// Seconds, summed over workers (training threads). `wait_rows` is the wait for parameters from
+// other nodes, `wait_clock` the wait for slower workers, and `average` the time in model averaging.
 struct TimeSpent {
   double compute = 0, evaluate = 0, wait_rows = 0, wait_clock = 0, average = 0, idle = 0;
 
@@ -38,8 +39,8 @@ struct TimeSpent {
 // The counters of one worker, or their sum over several workers or generations. A generation lasts
 // from one change of the set of nodes to the next.
 struct WorkerTotals {
-  TimeSpent time;  // without waits, which are in `tables`
-  WorkerStats tables;
+  TimeSpent time;                          // without waits, which are in `tables`
+  WorkerStats tables;                      // accesses to each table of parameters
   DelayHistogram delays;                   // of steps, under model averaging
   std::map<std::string, uint64_t> rounds;  // averaging rounds on this node, by why they ended
 
@@ -73,13 +74,13 @@ struct RunTotals {
   History::Counts history;
   // The run was asked to stop and has shut down gracefully.
   bool ended_early = false;
-  PartialEpoch beyond;
+  PartialEpoch beyond;  // the work after the last complete epoch
   WorkerStats tables;
   DelayHistogram delays;                   // of steps, under model averaging
   std::map<std::string, uint64_t> rounds;  // averaging rounds on the first node, by why they ended
 };
 
-// As the leader has counted them.
+// The checkpoints of the run, as the leader has counted them.
 struct CheckpointTotals {
   uint64_t written = 0;
   uint64_t failed = 0;         // a disk failed, or a node did not answer
@@ -98,6 +99,7 @@ struct ResumedFrom {
 };
 
 struct Summary {
+  // `sync` is the synchronisation scheme. `world` is "net" for a real run, "sim" for a simulation.
   std::string job, model, sync, world = "net";
   uint64_t seed = 0;
   uint32_t nodes = 1;

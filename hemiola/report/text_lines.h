@@ -1,5 +1,5 @@
-// The lines that people read about a run. These functions only format; terminal_listener.cc decides
-// when and where the lines are printed.
+// Formats the progress and result lines of a training run for the terminal. These functions only
+// format; terminal_listener.cc decides when and where the lines are printed.
 #pragma once
 
 #include <cstdint>
@@ -13,7 +13,8 @@ namespace hemiola {
 // The line that a terminal redraws during an epoch.
 std::string live_line(const LiveState& state);
 
-// The line that a terminal redraws while `done` of the activity's bytes are read or written.
+// The line that a terminal redraws during a long phase of input or output, of which `done` bytes
+// are complete.
 std::string activity_line(const ActivityStarted& activity, uint64_t done, double seconds);
 
 // Drops fields from the end of the line until it is shorter than `columns`, because a line that

@@ -1,9 +1,10 @@
-// The worker's side of the block scheduler: it asks for blocks, and reports those that are done.
+// The worker's side of the block scheduler: it asks for blocks, the parts into which the training
+// data are divided, and reports those that are done.
 //
-// A request is a round trip to the leader. To hide it, a worker whose blocks are short asks for
-// several at once, and sends its next request while it still works. A finished block is reported
-// with a later request, as soon as its updates are on two nodes; until then the leader would assign
-// it again after a failure.
+// A request is a round trip to the leader, the node that runs the scheduler. To hide it, a worker
+// whose blocks are short asks for several at once, and sends its next request while it still works.
+// A finished block is reported with a later request, as soon as its updates are on two nodes; until
+// then the leader would assign it again after a failure.
 //
 // A *pass* is here one loop over blocks, as an entry of the job's progress log (operations.h). A
 // *generation* is the time between two changes of the membership (generation.h).
@@ -26,7 +27,7 @@ namespace hemiola::runtime {
 // A block that this worker has finished, and whose report the leader has not confirmed yet.
 struct FinishedBlock {
   BlockDone block;
-  uint64_t safe_point = 0;  // from SharedState::secure()
+  uint64_t safe_point = 0;  // its updates are backed up when SharedState::secured() reaches this
 };
 using FinishedBlocks = std::deque<FinishedBlock>;
 
@@ -58,14 +59,15 @@ class BlockClient {
   std::optional<Work> next();
   // Sends a request without waiting for its answer.
   void request();
-  // Adapts the size of requests to a block that took `took`, of which it computed for `busy`.
-  // `merges` says that the node's workers share one replica, as under the scheme "merge".
+  // Adapts the size of requests after a block that took the time `took`, of which the worker
+  // computed for `busy`. `merges` says that the node's workers share one copy of the model, as
+  // under the synchronisation scheme "merge".
   void adapt(Duration took, Duration busy, bool has_examples, const Place& place, bool merges);
   // Waits until the updates of all finished blocks are backed up, and returns these blocks for
   // closing the pass.
   std::vector<BlockDone> all_finished();
 
-  // The scheduler has withheld a block from this worker since the last call.
+  // Returns whether the scheduler has withheld a block from this worker since the last call.
   bool take_was_refused() { return std::exchange(was_refused_, false); }
 
   // Blocks that workers were working on, or had not reported, when the generation began. They

@@ -1,6 +1,7 @@
 // Implements the loops over blocks: Run::blocks(), for_each_block() and evaluate(). In such a loop
-// each worker asks the leader's scheduler for blocks until every block of the BlockPlan is done.
-// The whole loop is one *pass*, that is, one entry of the job's progress log (operations.h).
+// each worker asks the scheduler, which runs on the leader node, for blocks (parts of the data)
+// until every block of the BlockPlan is done. The whole loop is one *pass*, that is, one entry of
+// the job's progress log (operations.h).
 //
 // A change of the membership begins a new *generation* (generation.h) and aborts the *attempt*, the
 // call into the engine, that a worker is in (worker_slot.h). What that means for a loop depends on
@@ -25,8 +26,8 @@
 
 namespace hemiola::runtime {
 
-// Of the hashes of all workers' replicas: the first worker whose hash differs from that of worker
-// 0.
+// Given the hashes of all workers' copies of the model, returns the first worker whose hash differs
+// from that of worker 0.
 std::optional<WorkerId> first_unequal_worker(std::span<const double> hashes);
 
 // Thread safety: the thread of the user's program makes all calls except begin_generation(), which
@@ -58,6 +59,7 @@ class BlockLoops {
   PartitionRows partition(const Block& block, TableId table);
   std::vector<Metric> evaluate(const Evaluation& evaluation);
 
+  // Adds `value` to the loop's sum number `which`, as Run::add() does.
   void add(double value, size_t which);
   void step(size_t examples);
   const Totals& totals() const { return totals_; }
@@ -104,7 +106,7 @@ class BlockLoops {
   size_t example_count_ = 0, block_size_ = 0;  // the arguments of blocks()
   std::optional<InHand> in_hand_;
   bool stepped_in_block_ = false;
-  std::vector<double> added_;  // in the block in hand
+  std::vector<double> added_;  // the sums of add() in the current block
   FinishedBlocks finished_;
   bool trains_ = false;  // some worker has changed a row in this loop
   Instant pass_opened_;

@@ -1,8 +1,9 @@
 // Resuming from a checkpoint: how much of it a job can use, and how it gets into the node's state.
 //
-// The numbers of nodes and workers, the scheme and even the rows may differ from those of the run
-// that wrote the checkpoint. The parameters are always restored. What a scheme keeps beside them,
-// such as momentum and the errors of compression, is restored only if it still has its meaning.
+// The numbers of nodes and workers, the synchronisation scheme and even the rows may differ from
+// those of the run that wrote the checkpoint. The parameters are always restored. What a scheme
+// keeps in addition, such as momentum and the errors of compression, is restored only if it still
+// has its meaning.
 #pragma once
 
 #include <memory>
@@ -17,7 +18,8 @@
 
 namespace hemiola::runtime {
 
-// How much of the checkpoint is restored.
+// How much of the checkpoint is restored. Under an averaging scheme, each worker trains a
+// *replica*, a complete copy of the model.
 enum class Resuming : uint8_t {
   all,       // the state of every worker
   replicas,  // averaging schemes: the replicas and the momentum, but no other state
@@ -37,7 +39,7 @@ struct Resumed {
 
   const ProgressLog& log() const { return *checkpoint.manifest().progress_log; }
 };
-// Throws Error if the checkpoint does not fit the declarations.
+// Throws Error if the checkpoint does not fit the tables that the program has declared.
 std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config,
                                                const Declarations& declared,
                                                const std::string& path);

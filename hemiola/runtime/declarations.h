@@ -1,5 +1,6 @@
-// What a program declares before it starts: its tables, samplers and hooks, and a description of
-// its model. A node builds its state machines from the declarations of its first worker.
+// What a user's program declares before it starts: its tables, its samplers of random keys, its
+// hooks (maintenance functions that run while nobody trains), and a description of its model. A
+// node builds its state machines from the declarations of its first worker.
 #pragma once
 
 #include <functional>
@@ -19,8 +20,9 @@ namespace hemiola::runtime {
 struct DeclaredTable {
   TableSpec spec;
   TableDetails details = {};
-  // The floats of a row that the program sees. The rest of spec.row_length are the stamps of an
-  // exact table (row_copies.h), or the state of the table's optimizer.
+  // The floats of a row that the program sees. The rest of spec.row_length are the state of the
+  // table's optimizer, or the *stamps* by which an *exact* table applies each push only once even
+  // if work is repeated after a failure (row_copies.h).
   uint32_t length = 0;
   bool exact = false;
   std::shared_ptr<const std::vector<float>> initial_values = {};  // spec.init may point into them
@@ -42,6 +44,8 @@ class Declarations {
   TableId add_table(TableSpec spec, TableDetails details);
   uint32_t add_sampler(SamplerSpec spec);
   void add_hook(DeclaredHook hook);
+  // Exact steps are steps that all nodes compute together, with a result that does not depend on
+  // the number of nodes (step_loops.h).
   void add_exact_steps(const ExactModel& model);
   void describe(Description description);
   // Throws Error, which names `what`, after close().
@@ -69,7 +73,8 @@ class Declarations {
 
   // The options of the node's tables. Throws Error if a setting names a table that does not exist.
   std::vector<TableOptions> table_options() const;
-  // The node's replicas; nullptr if the scheme keeps rows in tables.
+  // The node's replicas (complete copies of the model, which are averaged); nullptr if the scheme
+  // keeps rows in tables.
   std::unique_ptr<ReplicaSet> make_replicas(const Place& place) const;
 
  private:

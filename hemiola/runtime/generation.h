@@ -36,7 +36,7 @@ namespace hemiola::runtime {
 class MemoryWatch;
 class RunReport;
 
-// Whether the run's results are on disk, and if so whether it had done all its work.
+// Whether the run's results are on disk, and if so whether it stopped early or did all its work.
 enum class Concluded : uint8_t { not_yet, early, whole };
 
 // A node's measurements outside of its workers. The summary has their sum over all nodes.
@@ -46,8 +46,8 @@ struct NodeCounters {
   double cpu_seconds = 0;
 };
 
-// A copy of the records of complete epochs, as the node's first worker has them. An emergency
-// checkpoint reads it from another thread.
+// A copy of the records (times and metrics) of complete epochs, as the node's first worker has
+// them. An emergency checkpoint reads it from another thread.
 class RecordArchive {
  public:
   // `records` are all that are complete at the start of `pass`.
@@ -59,7 +59,8 @@ class RecordArchive {
   std::vector<std::pair<uint32_t, EpochRecord>> records_;  // with the pass by which it was complete
 };
 
-// What the workers of a node share.
+// What the workers of a node share. The model is in `tables`, in `replicas` (complete copies that
+// are averaged), or in the user's program, whose gradients `steps` sums (step_loops.h).
 struct NodeGeneration {
   TableSet& tables;
   ReplicaSet* replicas = nullptr;  // if set, these are trained, and the tables only get the result
@@ -95,6 +96,7 @@ class WorkerGeneration {
   void begin();
 
   const Place& place() const { return node.tables.place(); }
+  // Worker 0 acts for the leader, the node that coordinates the job.
   bool is_leader() const { return port.worker().value == 0; }
   bool is_first_of_node() const { return port.worker() == place().first_worker(); }
   RunReport* report() const { return is_leader() ? node.report : nullptr; }
@@ -114,7 +116,8 @@ class WorkerGeneration {
     return [this](std::vector<double> values) { return sum(std::move(values)); };
   }
   // A sum that also closes the current pass and records its result in the progress log. Returns
-  // nothing if the pass stays open, because the scheduler has withheld blocks to pause or to stop.
+  // nothing if the pass stays open, because the scheduler has withheld blocks of data in order to
+  // pause or to stop.
   std::optional<PassTotals> close_pass(std::vector<double> values, std::vector<BlockDone> done);
   // Keeps the leader from beginning a generation only to rebalance the tables, which would
   // interrupt the saving of results. Calls may be nested.
@@ -130,6 +133,7 @@ class WorkerGeneration {
   WorkerTotals& earlier() {
     return node.earlier[port.worker().value - place().first_worker().value];
   }
+  // The time spent in injected stalls and in waiting for other workers.
   Duration blocked() const { return state->stalled() + state->waited(); }
   double seconds_since_begin() { return (port.now() - began_).seconds(); }
 
@@ -137,7 +141,7 @@ class WorkerGeneration {
   NodeGeneration& node;
   std::function<void(size_t examples)> after_step;
   const std::unique_ptr<SharedState> state;
-  StepCharges charges;  // for micro-batches of exact steps; `state` has its own
+  StepCharges charges;  // injected costs for the micro-batches of `steps`; `state` has its own
   Duration idle, evaluating;
   BlockClient blocks;
 
@@ -155,6 +159,7 @@ class WorkerGeneration {
   void require_same_start() const;
   bool learn_whether_concluded();
   void stop_if_short_of_memory(uint64_t coming_bytes = 0);
+  // Checks that this node has the memory for its share of the rows under the new membership.
   void watch_new_share();
 
   const ProgramPosition& position_;

@@ -1,12 +1,13 @@
 // Ends a job with advice before the kernel would kill it for lack of memory.
 //
-// A model whose size is known is refused at the start. Tables also grow while a job runs: sparse
-// ones with every new id, and each node's share when another node is lost. Every node therefore has
-// a MemoryWatch, and a node that runs short stops the whole job, which writes a checkpoint and
-// fails with ErrorCode::out_of_memory (run_files.h).
+// A model that is known to be too large is refused at the start. Tables also grow while a job runs:
+// sparse ones with every new id, and each node's share when another node is lost. Every node
+// therefore has a MemoryWatch, and a node that runs short stops the whole job, which writes a
+// checkpoint and fails with ErrorCode::out_of_memory (run_files.h).
 //
 // The rows of a node, with its backups, may take four fifths of its memory. The rest is for the
-// program, the cache, messages, and the growth until all workers have finished their blocks.
+// program, the cache, messages, and the growth until all workers have finished their current blocks
+// of data.
 #pragma once
 
 #include <atomic>
@@ -28,10 +29,11 @@ uint64_t memory_limit(const EngineConfig& config);
 // The same if all nodes of the job share this machine and the limits of their parent process.
 uint64_t memory_limit_on_one_machine(const EngineConfig& config);
 
-// Throws Error if the scheme needs more than `memory` bytes on each node for replicas.
+// Throws Error if the synchronisation scheme needs more than `memory` bytes on each node for
+// replicas (complete copies of the model).
 void check_memory(const EngineConfig& config, std::span<const TableSpec> tables, uint64_t memory);
 // Throws Error, with the number of nodes that would do, if the job's nodes cannot hold the tables.
-// A sparse table has the rows that it has in `resumed`, which may be null.
+// The size of a sparse table is taken from the checkpoint `resumed`, which may be null.
 void require_room_for_tables(const EngineConfig& config, std::span<const TableSpec> tables,
                              const Manifest* resumed, uint64_t memory);
 
@@ -44,9 +46,9 @@ struct TableLoad {
 
   uint64_t bytes_per_node() const;
   bool fits() const { return bytes_per_node() <= room; }
-  // More than `nodes`, and enough for the tables to grow by a tenth.
+  // Returns a number of nodes that is above `nodes`, and enough for the tables to grow by a tenth.
   uint64_t nodes_needed() const;
-  // "they take 9 GB ..., so the job needs at least 7 nodes"
+  // A text such as "they take 9 GB ..., so the job needs at least 7 nodes"
   std::string advice() const;
 };
 

@@ -5,7 +5,7 @@
 // on disk. A driver (real_node.h, simulated_node.h) uses it in four steps:
 //
 //   1. It starts the program in each worker. Driver::ready tells it when all have made their
-//      declarations.
+//      declarations of tables and model (declarations.h).
 //   2. It calls attach(), after which the node makes its state machines for every membership.
 //   3. It runs serve() in each of its own workers, in every generation.
 //   4. When the job is over it calls conclude() and close().
@@ -51,7 +51,7 @@ class Node {
   struct Attachment {
     Flags flags;               // which run this is; the first membership may say otherwise
     bool comes_later = false;  // this node joins a job that has already begun
-    // Sends files to the leader's machine. nullptr: all nodes are on this machine.
+    // Sends files to the machine of the leader (the coordinating node). nullptr: all run here.
     std::shared_ptr<SendingStore> sending_store = nullptr;
     bool sees_run_folder = true;
     std::function<void()> before_summary = {};
@@ -70,7 +70,8 @@ class Node {
 
   // Runs the engine's side of one worker (worker_slot.h) until the generation ends.
   void serve(WorkerPort& port);
-  // The node is cut off from the others and from the membership store: saves what it has.
+  // The node is cut off from the others and from the service that stores the membership, so it
+  // saves what it has.
   void write_emergency_checkpoint(BlockedJob blocked);
 
   // Combines the end that the cluster has reported with what this node knows of the run's results.
@@ -87,7 +88,9 @@ class Node {
   void watch_memory();
   void enter_folder();
   void open_run(bool joins_later);
+  // Begins a generation with this membership.
   void renew(NodeCore& core, ClusterStateMachine& cluster, const Membership& membership);
+  // Gives a new generation the node's settings, and its objects for checkpoints and results.
   void equip(NodeGeneration& generation, const Membership& membership);
   RunReport& report();
 

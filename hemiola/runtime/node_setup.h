@@ -17,7 +17,8 @@ struct NodeSetup {
   std::shared_ptr<EventStream> events;
 
   const EngineConfig& engine() const { return settings.config(); }
-  // What a message calls an injected fault: the user has set either a flag or a field of Config.
+  // The name of an injected fault in a message: its command-line `flag` if the application has a
+  // command line of its own (Config::frontend), and otherwise its `field` of Config.
   const char* fault_name(const char* flag, const char* field) const {
     return config.frontend ? flag : field;
   }
@@ -27,12 +28,12 @@ struct NodeSetup {
 EngineSettings settings_of(const Config& config,
                            const std::vector<NamedSetting>& from_launcher = {});
 Flags flags_of(const Config& config);
-// For a process that Hemiola's supervisor has not started, and that therefore gets no settings from
-// it. Throws Error.
+// For a process that Hemiola's supervisor (the process that starts and restarts nodes) has not
+// started, and that therefore gets no settings from it. Throws Error.
 NodeSetup setup_of(const Config& config, const std::vector<NamedSetting>& from_launcher = {});
 
-// Applies Program::revise_settings. Only the section [sync] changes, and the settings stay at
-// their address.
+// Applies the result of Program::revise_settings. Only the section [sync] changes, and references
+// to the settings stay valid.
 void revise_settings(NodeSetup& setup, const EngineSettings& revised);
 
 // How many state machines keep the model, as in ClusterOptions::state_machines.

@@ -39,8 +39,9 @@ class NodeState {
   NodeState(const EngineConfig& config, const Declarations& declared, NodeId self,
             size_t large_bytes, const steps::Tuning& tuning);
 
-  // Loads the tables for the assumed first membership. Otherwise renew() would, in the event loop,
-  // and the other nodes would take this one for failed while it reads a large checkpoint.
+  // Loads the tables for the assumed first membership. Otherwise renew() would load them in the
+  // event loop, and the other nodes would consider this one failed while it reads a large
+  // checkpoint.
   void preload(const Resumed& resumed);
 
   // Begins a generation: replaces the state machines of the model in `core`.
@@ -59,6 +60,7 @@ class NodeState {
   void renew_tables(NodeCore& core, const Place& place, const Membership& membership,
                     const Storage& storage);
   void make_replicas(NodeCore& core, const Membership& membership, const Resumed* resumed);
+  // These two set up the third way of keeping the model, in which the engine only sums gradients.
   void start_steps(const Resumed* resumed);
   void make_steps(NodeCore& core, const Membership& membership, const steps::ClusterLink& cluster);
   // Whether the model is in tables. If it is not, the node still has tables, but uses them only for

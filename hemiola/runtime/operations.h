@@ -50,8 +50,8 @@ class Operations {
   };
   std::vector<double> run(const Call& call);
 
-  // The separate stages of an operation. The loops over blocks (block_loops.h) use them in place of
-  // run(), because they process blocks in between.
+  // The separate stages of an operation. The loops over blocks of data (block_loops.h) use them in
+  // place of run(), because they process blocks in between.
   //
   // When one of these returns totals, the operation is complete: ProgramPosition::pass has been
   // advanced to the next one, and the hash of the name has been removed from the totals.

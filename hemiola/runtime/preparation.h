@@ -2,7 +2,7 @@
 // the others.
 //
 // Reading data can take minutes and cannot be interrupted. If the job fails or is stopped
-// meanwhile, the process should still end at once, so the reading thread is left behind.
+// meanwhile, the process should still end at once, so it does not wait for the reading thread.
 #pragma once
 
 #include <functional>

@@ -23,12 +23,12 @@ namespace hemiola::runtime {
 
 // The counters that a restart point restores.
 struct ProgramCounters {
-  uint32_t block_loops = 0;    // complete loops over blocks; it seeds the order of the next one
+  uint32_t block_loops = 0;    // complete loops over the data; it seeds the order of the next one
   uint32_t saved_epoch = 0;    // counted from 1: the epoch of the last Run::save(); 0: none
-  uint64_t blocks_before = 0;  // in those loops; a once() counts as one block
+  uint64_t blocks_before = 0;  // blocks of data in those loops; a Run::once() counts as one
   double last_pass_ended = 0;  // in seconds since the job began
 
-  // Of exact steps (step_loops.h).
+  // These count exact steps, which all nodes compute together (step_loops.h).
   uint64_t steps = 0;         // that are committed
   uint32_t step_loops = 0;    // that have begun
   uint32_t pause_is_due = 0;  // not a bool, so that the encoding has no padding
@@ -48,12 +48,13 @@ struct ProgramPosition {
   // The following are used only with exact steps (step_loops.h).
   // In a new process: the unsent restart points of the worker whose state it has received.
   std::vector<RestartPoint> inherited_restart_points;
-  // The generation in which the programs have met at the current step or collective operation.
+  // The generation (the number of the membership) in which all workers' programs have met at the
+  // current step or collective operation.
   std::optional<uint64_t> met_in_generation;
   // Called when the worker has replayed an operation, or has jumped to an epoch.
   std::function<void()> after_replay = [] {};
 
-  std::optional<Epoch> epoch;  // if set, records.back() is its record
+  std::optional<Epoch> epoch;  // if set, records.back() has its times and metrics
   std::vector<EpochRecord> records;
   bool in_restartable_loop = false;
 

@@ -41,6 +41,7 @@ inline std::vector<float> saved_values(const test::TempFolder& folder, const std
   return {rows.data.data(), rows.data.data() + size_t{rows.rows} * rows.columns};
 }
 
+// How many random seeds a test tries for each synchronisation scheme.
 inline uint64_t seeds_each() { return std::getenv("HEMIOLA_ALL_SEEDS") ? 60 : 12; }
 
 // A job of 2 to 8 nodes, one of which is killed within 1.2 s and may be restarted. The job takes
@@ -78,7 +79,8 @@ inline void for_each_kill(std::initializer_list<const char*> schemes, uint64_t c
   }
 }
 
-// Each example adds 1 to a row, in three epochs.
+// A program in which each example adds 1 to a row, in three epochs. The "exact" table must count
+// every example once despite failures; the "plain" one may count repeated work twice.
 struct Counting {
   static constexpr size_t kExamples = 400, kRows = 50;
 

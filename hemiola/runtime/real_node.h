@@ -1,9 +1,10 @@
 // This process as a node of a job, on sockets and in real time.
 //
-// It finds out who has started the process, chooses or learns the run, and connects to the other
-// nodes at once, so that they get its heartbeats while the program still reads its data. The node's
-// event loop runs in a thread of its own. A process that is alone starts that thread only when its
-// program has made its declarations, and opens no socket.
+// It finds out who has started the process, chooses or learns the run (its folder, and the
+// checkpoint to resume from), and connects to the other nodes at once, so that they get its
+// heartbeats while the program still reads its data. The node's event loop runs in a thread of its
+// own. A process that is alone starts that thread only when its program has declared its tables and
+// model, and opens no socket.
 //
 // The part that it shares with simulated nodes is Node (node.h). The *driver*, net::Node, provides
 // the event loop, the sockets and the workers' threads.
@@ -49,6 +50,8 @@ class RealNode {
   void wait_until_over();
 
  private:
+  // These two find this node's rank and settings: from the environment of an external launcher such
+  // as Slurm, or from the instructions of Hemiola's own supervisor process.
   void find_place(const Config& config);
   void take_order(const Config& config);
   void take_signals();
@@ -59,10 +62,13 @@ class RealNode {
   void locate_run();
   bool prepare(const Program& program);
   void on_ready(const std::exception* failure);
+  // Fails the job with `error` before it has begun.
   void refuse(const std::exception& error);
   void end(const JobOver& over);
   bool is_alone() const { return place_.listen.empty(); }
-  // Later, or with an external store, node 0 may not be the process that began the run.
+  // Whether this node is known to have started the job together with other nodes. For a node that
+  // comes later, or with an external service that stores the membership, node 0 may not be the
+  // process that began the run.
   bool is_there_from_start() const;
 
   const double cpu_before_;
@@ -83,7 +89,7 @@ class RealNode {
   std::optional<RemoteRun> located_run_;
   bool has_trained_ = false;  // used only by worker 0
 
-  std::mutex mutex_;  // keeps attaching the node and ending it apart
+  std::mutex mutex_;  // keeps the node from being attached and ended at the same time
   std::optional<JobOver> over_;
   std::stop_source ended_;
   std::thread loop_;

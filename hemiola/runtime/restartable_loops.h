@@ -1,11 +1,11 @@
 // The loops from which a replacement or resumed process can continue: epochs(), and a loop of the
 // user's that calls commit(). Each iteration makes a *restart point*, a snapshot of the program's
 // registered variables and position (program_position.h). This class makes and restores them, and
-// keeps the record of each epoch.
+// keeps the record (times and metrics) of each epoch.
 //
-// The loops of a program are numbered in the order in which it enters them. The job's progress log
-// (cluster/progress_log.h) has the latest restart point of each, so a new process skips every loop
-// that is over and enters the current one at its latest iteration.
+// The loops of a program are numbered in the order in which it enters them. The job's progress log,
+// of which every node has a copy (cluster/progress_log.h), has the latest restart point of each, so
+// a new process skips every loop that is over and enters the current one at its latest iteration.
 #pragma once
 
 #include <functional>
@@ -22,6 +22,7 @@ namespace hemiola::runtime {
 // Thread safety: belongs to the thread that runs one worker's program (worker_slot.h).
 class RestartableLoops {
  public:
+  // A variable that the program has registered with Run::state().
   struct Variable {
     std::function<std::string()> save;
     std::function<void(std::string_view)> load;
@@ -41,10 +42,11 @@ class RestartableLoops {
 
   void commit();
   void log(const std::vector<Metric>& metrics);
-  // Lets the leader report the records that are complete and not reported yet.
+  // Lets the leader, the coordinating node, report the records that are complete and not reported
+  // yet.
   void report_records(WorkerGeneration& generation);
 
-  // These two also serve the loops of exact steps, which have numbers of their own.
+  // These two also serve the loops of steps() (step_loops.h), which have numbers of their own.
 
   // Returns the loop's state if the job has been in it before, and restores that.
   std::optional<LoopState> restore(WorkerGeneration& generation, uint32_t loop);

@@ -6,13 +6,15 @@
 // while it computes. A push first waits for all that it needs, and then changes the rows without
 // waiting. So a change of the membership finds it either done or not begun.
 //
-// A row of an exact table (TableShape::exact) ends with a *stamp* for each worker: the last block
-// in which that worker pushed to the row, and how many rows that block had pushed by then. Value
-// and stamp travel together, so whoever repeats a block sees in each row which of its pushes are
-// already there.
+// After a failure, a block (a part of the training data) may be processed again. An *exact* table
+// (TableShape::exact) still applies each push once. Each of its rows ends with a *stamp* for each
+// worker: the last block in which that worker pushed to the row, and how many rows that block had
+// pushed by then. Value and stamp travel together, so whoever repeats a block sees in each row
+// which of its pushes are already there.
 //
-// A replica is exchanged in two stages: the program's changes are *taken* into the engine's rows,
-// and the engine's values are later *shown*, that is, written into the program's memory.
+// A replica, an array of parameters in the program's own memory, is exchanged in two stages: the
+// program's changes are *taken* into the engine's rows, and the engine's values are later *shown*,
+// that is, written into the program's memory.
 //
 // A *generation* is the time between two changes of the membership (generation.h).
 #pragma once
@@ -139,6 +141,7 @@ class RowCopies {
            std::span<const float> values, float* base, float factor = 1);
   void take_replica(WorkerGeneration& generation, Replica& replica);
   std::vector<TableId> tables_with_adam() const;
+  // Records the current push in a row's stamps. Returns false if the row contains it already.
   bool stamp(std::span<float> stamps);
 
   const EngineConfig& config_;
@@ -148,7 +151,7 @@ class RowCopies {
   ProgramPosition& position_;
   const WorkerSlot::Attempt withdraw_;
 
-  // By table. Those that the program has let go are used again.
+  // By table. Those that the program has released are reused.
   std::vector<std::vector<std::shared_ptr<Copies>>> copies_;
   std::vector<Replica> replicas_;
   std::deque<OptimizerProgress> progress_;  // by table

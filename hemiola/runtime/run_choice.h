@@ -1,6 +1,6 @@
-// Which run a job is: where it writes, and from which checkpoint it resumes. One process decides
-// this for all nodes. Nodes that a launcher such as srun has started hear of it when they join, so
-// they do not need a common file system.
+// Chooses the run, that is, the execution of a job: the folder in which it writes, and the
+// checkpoint from which it resumes. One process decides this for all nodes. Nodes that a launcher
+// such as srun has started hear of it when they join, so they do not need a common file system.
 #pragma once
 
 #include <optional>
@@ -20,12 +20,13 @@ std::optional<RunFolder> choose_run(NodeSetup& setup, bool simulated = false);
 // Calls Config::fetch_checkpoint, unless the run has a checkpoint to resume from already. The node
 // that `decides` resumes from the result; the others learn its choice in join_run().
 void fetch_checkpoint(NodeSetup& setup, bool decides);
-// Calls Frontend::on_folder.
+// Tells the *frontend* which folder was chosen, by calling Frontend::on_folder. A frontend is an
+// application with job files or a command line of its own, such as `hemiola train`.
 void announce_folder(const NodeSetup& setup);
 
 // Finds the newest complete checkpoint in `from`, or in this run's folder if that is empty. Tells
 // `events` which one it is, and why newer ones are not used. Throws Error if there is none, or if
-// the frontend refuses it.
+// Frontend::check_resume refuses it.
 ResumeFlags checkpoint_to_resume(const NodeSetup& setup, const std::string& from,
                                  EventStream& events);
 

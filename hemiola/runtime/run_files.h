@@ -1,12 +1,13 @@
 // A worker's part in what a run leaves on disk: checkpoints, the model and the summary. All workers
 // of the job make the same calls in the same order, while none of them trains.
 //
-// The job ends only when all nodes know that the results are there. So if the leader fails before
-// that, the next leader writes them; and if a node fails after that, nobody touches them again.
+// The job ends only when all nodes know that the results are there. So if the leader (the
+// coordinating node) fails before that, the next leader writes them; and if a node fails after
+// that, nobody touches them again.
 //
 // A *pass* is one collective operation, as an entry of the job's progress log (operations.h). Here
-// it is usually a loop over blocks. A *generation* is the time between two changes of the
-// membership (generation.h).
+// it is usually a loop over blocks, the parts of the data that are assigned to workers. A
+// *generation* is the time between two changes of the membership (generation.h).
 #pragma once
 
 #include <functional>
@@ -18,15 +19,15 @@
 
 namespace hemiola::runtime {
 
-// The values of a finished block in the progress log: the hash of its plan, its examples, and then
-// the sums of Run::add().
+// The positions of a finished block's values in the progress log: the hash of its BlockPlan, its
+// examples, and then the sums of Run::add().
 inline constexpr size_t kPlanInBlock = 0, kExamplesInBlock = 1, kFirstSumInBlock = 2;
 
 // The examples in the finished blocks of the log's current pass.
 double examples_done_in(const ProgressLog& log);
 
-// This worker's share of the parts of an evaluation: under "rotate" those whose partitions are on
-// its node. All workers call it.
+// This worker's share of the parts of an evaluation: under the scheme "rotate", in which partitions
+// of rows move between nodes, those whose partitions are on its node. All workers call it.
 std::vector<uint32_t> local_parts(WorkerGeneration& generation, const Evaluation& evaluation);
 
 // Thread safety: belongs to the thread that runs one worker's program (worker_slot.h).
@@ -62,7 +63,7 @@ class RunFiles {
   // The examples of the loop over blocks that the program is in; 0 in an evaluation and outside of
   // loops.
   uint64_t loop_examples = 0;
-  // The finished share of the last loop of exact steps; 1 in other programs.
+  // The finished share of the last loop of steps() (step_loops.h); 1 in other programs.
   double share_of_steps = 1;
   // Set if the program keeps its model in its own memory (step_loops.h).
   std::function<ProgramState()> program_state;
@@ -76,6 +77,9 @@ class RunFiles {
   bool uses_snapshot(const WorkerGeneration& generation) const;
   PartialEpoch progress_beyond_last_epoch(WorkerGeneration& generation, bool saves) const;
   std::optional<Error> try_to_save(WorkerGeneration& generation, uint32_t epoch) const;
+  // Repeats `attempt` on all workers until it succeeds on all: once after an ordinary error, and
+  // for up to cluster.patience_s if a disk is full. When it gives up, it throws the worker's own
+  // error, or returns false if only others had one.
   bool insist(WorkerGeneration& generation,
               const std::function<std::optional<Error>()>& attempt) const;
   void publish_summary(WorkerGeneration& generation, Concluded how) const;

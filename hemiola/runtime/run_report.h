@@ -1,5 +1,6 @@
-// What the leader reports about a run: events for the listeners, a line in metrics.jsonl for each
-// epoch, and at the end summary.json. A node makes its RunReport when it first becomes the leader.
+// What the leader (the node that coordinates the job) reports about a run: events for the
+// listeners, a line in metrics.jsonl for each epoch, and at the end summary.json. A node makes its
+// RunReport when it first becomes the leader.
 #pragma once
 
 #include <functional>
@@ -18,8 +19,9 @@ class WorkerGeneration;
 // Thread safety: worker 0 makes all calls, or else whoever ends the node after its workers.
 class RunReport {
  public:
-  // continues: the folder's metrics.jsonl is from this run. `complete` adds to the summary before
-  // it is written. `setup` and `declared` must outlive this. Throws Error if it cannot write.
+  // `continues` says that the folder's metrics.jsonl is from this run. `complete` adds to the
+  // summary before it is written. `setup` and `declared` must outlive this. Throws Error if it
+  // cannot write.
   RunReport(const NodeSetup& setup, const Flags& flags, const Declarations& declared,
             bool simulated, bool continues, std::function<void(Summary&)> complete);
   ~RunReport() { free_reserve(); }
@@ -45,7 +47,7 @@ class RunReport {
 
   // Frees the room on the disk that was set aside for the results. Returns false if there is none.
   bool free_reserve();
-  // As draft_summary().
+  // Writes the summary to a temporary file, and returns a function that renames it to summary.json.
   [[nodiscard]] std::function<void()> draft();
   // Writes summary.json in one go.
   void publish();
@@ -67,12 +69,14 @@ class RunReport {
   int reserve_ = -1;  // a file without a name, so it disappears with this process
 };
 
-// For summaries: the scheme, and the settings of [sync] that differ from their defaults.
+// For summaries: the synchronisation scheme, and the settings of [sync] that differ from their
+// defaults.
 std::string sync_text(const SyncOptions& sync);
-// The same, unless the program takes exact steps, which do not use these settings.
+// The same, unless the program takes exact steps (step_loops.h), which do not use these settings.
 std::string scheme_text(const EngineConfig& config, const Declarations& declared);
 
-// For a run that the node of Faults::throwing_node has finished without an exception.
+// Warns that the run has finished before the node Faults::throwing_node reached the step at which
+// it was to throw an injected exception.
 void warn_of_unreached_throw(const NodeSetup& setup);
 
 }  // namespace hemiola::runtime

@@ -1,11 +1,11 @@
 // The parameters that all workers train, as one worker sees them in one generation.
 //
-// A scheme either keeps each row in a table that is spread over the nodes, or gives each worker a
-// whole replica and averages the replicas. This interface hides the difference from the rest of the
-// runtime.
+// A synchronisation scheme either keeps each row in a table that is spread over the nodes, or gives
+// each worker a replica (a complete copy of the model) and averages the replicas. This interface
+// hides the difference from the rest of the runtime.
 //
 // A *generation* is the time between two changes of the membership (generation.h). A *pass* is one
-// loop over blocks or another collective operation (operations.h).
+// loop over the data or another collective operation (operations.h).
 #pragma once
 
 #include <functional>
@@ -39,7 +39,8 @@ class SharedState {
 
   // Returns when all workers of the job have called it.
   virtual void barrier() = 0;
-  // All workers call it. Hooks run only under schemes with tables.
+  // Runs the program's hooks, its maintenance functions for the tables. All workers call it. Hooks
+  // run only under schemes with tables.
   virtual void run_hooks(Hook::When) {}
   // Seeds the samplers with this number, so that their draws do not depend on how earlier passes
   // went.
@@ -65,7 +66,7 @@ class SharedState {
   // The time that this worker was blocked by others, in steps and at the ends of passes.
   virtual Duration waited() const = 0;
   virtual Duration averaged() const = 0;  // the part of waited() that averaging took
-  virtual Duration stalled() const = 0;   // in the stalls that StepCost asks for
+  virtual Duration stalled() const = 0;   // in the stalls that fault injection adds (StepCost)
 
   // How far the replicas were from their mean at the last end_pass(): this worker's squared
   // distance from it, and the mean's squared length. Zeros under schemes with tables.

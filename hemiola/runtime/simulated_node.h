@@ -1,5 +1,5 @@
 // One process of a node in the simulator. simulate() makes one for every start of a node; tests
-// that need their own World use it directly.
+// that need their own World (the simulated network and clock) use it directly.
 #pragma once
 
 #include <functional>
@@ -21,8 +21,8 @@ class SimulatedNode {
     Node::Attachment attachment = {};
   };
 
-  // Runs `work` in each worker until it has made its declarations. Throws what it has thrown until
-  // then. `setup` must outlive this.
+  // Runs `work` in each worker until it has declared its tables and model. Throws what it has
+  // thrown until then. `setup` must outlive this.
   SimulatedNode(const NodeSetup& setup, std::function<void(Run&)> work, Options options);
   // REQUIRES: the World is destroyed, or has ended.
   ~SimulatedNode();

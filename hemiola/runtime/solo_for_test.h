@@ -21,6 +21,7 @@ class SoloPort : public WorkerPort {
     options.address = options.rendezvous = "none";
     core_.add(StateMachineId::cluster, std::make_unique<ClusterStateMachine>(options));
     core_.add(StateMachineId::table, std::make_unique<TableStateMachine>(tables));
+    // This first timer event starts the cluster's state machine.
     handle(TimerFired{StateMachineId::cluster, 0});
     HEMIOLA_CHECK(started);
   }
@@ -39,10 +40,13 @@ class SoloPort : public WorkerPort {
   void spend(Duration cost) override { time_ = time_ + cost; }
   void sleep(Duration time) override { time_ = time_ + time; }
 
+  // Whether the job has started, and how it has ended.
   bool started = false;
   std::optional<JobOver> over;
 
  private:
+  // Gives the event to the node's state machines, and acts on their output: completed calls, and
+  // notices that the job has started or ended.
   void handle(Event event) {
     Outbox out;
     core_.on(std::move(event), time_, out);

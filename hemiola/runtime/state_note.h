@@ -1,6 +1,7 @@
-// What the runtime adds to the state of a program with exact steps (step_loops.h), when that state
-// goes to another node or into a checkpoint: where in the program it was saved, and what a process
-// needs to replay the program up to there.
+// A program that takes exact steps (synchronous data-parallel steps, see step_loops.h) keeps its
+// model in its own memory. When that state goes to another node or into a checkpoint, the runtime
+// adds this note. It says where in the program the state was saved, and holds what a process needs
+// to replay the program up to there.
 #pragma once
 
 #include <cstdint>
@@ -14,14 +15,14 @@ namespace hemiola::runtime {
 
 struct StateNote {
   uint64_t model_digest = 0;   // as digest_of()
-  uint32_t pass = 0;           // the collective operations that were complete
-  steps::OpenStep open;        // the first step that was not
+  uint32_t pass = 0;           // how many collective operations, such as sum(), were complete
+  steps::OpenStep open;        // the first step that was not complete
   uint32_t micro_batches = 0;  // of that step, if the program had come to it
   // The state was saved directly after the last collective operation. Otherwise it was saved when
   // the program had come to the next step or operation.
   bool follows_operation = false;
   steps::StepOutcome last_step;
-  std::vector<RestartPoint> restart_points;  // those that are not in the progress log yet
+  std::vector<RestartPoint> restart_points;  // loop snapshots that are not in the job's log yet
 };
 
 // A hash of the tensors and the identity of a model, which a checkpoint must share with a program.

@@ -1,9 +1,12 @@
-// The program's side of exact steps: implements ExactSteps on the calls of steps/calls.h.
+// Implements ExactSteps for the user's program, on top of the calls of steps/calls.h. An *exact
+// step* is a data-parallel step whose result does not depend on which nodes compute it. Its batch
+// is cut into *micro-batches*, and the nodes sum their gradients.
 //
 // The job's progress log records each collective operation (operations.h). Steps are not in it,
 // because the nodes commit them without their programs. A worker's position is therefore a pair:
 // the collective operations and the steps that it has completed. Each iteration of steps() makes a
-// restart point (restartable_loops.h), so a new process replays at most one step.
+// restart point, a snapshot of the program's position and variables (restartable_loops.h), so a new
+// process replays at most one step.
 //
 // A program is replayed with a model that is out of date, so its state must be replaced at exactly
 // the position at which it was saved. A peer saves it at the first step or collective operation
@@ -81,8 +84,9 @@ class StepLoops {
   void end_step(steps::StepOutcome outcome);
   void report_progress(WorkerGeneration& generation);
 
-  // Meets the other programs at the current position, once in each generation (steps/meeting.h).
-  // Returns false if that is a step which the job has committed already.
+  // Waits for the other workers' programs at the current position, once after each change of the
+  // membership (steps/meeting.h). Returns false if that is a step which the job has committed
+  // already.
   bool meet(WorkerGeneration& generation);
   steps::Arrival arrival(WorkerGeneration& generation) const;
   void give_state(WorkerGeneration& generation);

@@ -1,6 +1,6 @@
 // Implements Parameters, the interface that gives pointers to the engine's rows (the *zero-copy
-// level* of the API), for schemes that keep rows in tables. It forwards to the worker's Client of
-// the distributed table.
+// level* of the API), for the synchronisation schemes that spread rows over the nodes, as a
+// parameter server does. It forwards to the worker's Client of the distributed table.
 #pragma once
 
 #include <algorithm>
@@ -16,7 +16,7 @@ namespace hemiola::runtime {
 // Thread safety: belongs to one worker.
 class TableParameters : public Parameters {
  public:
-  // Each step() ticks the worker's clock.
+  // Each step() advances the worker's clock, by which staleness is measured.
   TableParameters(Client& client, WorkerPort& port, const StepCost& cost,
                   std::function<void(size_t)> after_step);
 

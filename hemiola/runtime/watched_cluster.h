@@ -1,4 +1,5 @@
-// Extends the cluster state machine with two things that only real runs need.
+// Extends the cluster state machine, which tracks the job's members, with two things that real runs
+// need and simulated ones do not.
 //
 // It measures how long this node's workers wait for other nodes. Heartbeats distribute these times,
 // and the node for which the others keep waiting is reported as a straggler. It also calls
@@ -25,7 +26,8 @@ class WatchedCluster final : public ClusterStateMachine {
         waits_(options.workers) {}
 
   void on(Event& event, Instant now, Outbox& out) override;
-  // Runs `worker` on a port that measures how long it waits. Call it in the worker's thread.
+  // Runs `worker` with a wrapper of `port`, its connection to the event loop, that measures how
+  // long it waits. Call it in the worker's thread.
   void run(WorkerPort& port, const std::function<void(WorkerPort&)>& worker);
 
   std::function<void(BlockedJob)> on_blocked;  // called in the event loop's thread

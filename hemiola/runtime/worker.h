@@ -1,5 +1,5 @@
-// One worker of a node: everything behind a Run. It puts together the parts that implement the
-// public calls.
+// One worker of a node: the implementation of a Run, the object through which the user's program
+// calls the engine. It puts together the parts that implement the public calls.
 //
 // A worker has two sides, which worker_slot.h explains. The *program's side* is the thread that
 // runs the user's program. The *engine's side* is a thread that is started anew in each
@@ -21,7 +21,7 @@ namespace hemiola::runtime {
 // What a worker needs from its node.
 struct WorkerHost {
   std::function<void()> has_declared;
-  // The program has failed before it had made its declarations.
+  // The program has failed before it had declared its tables and model.
   std::function<void(const std::exception&)> cannot_declare;
   std::function<void()> leave;  // asks for this node to leave the job gracefully
 };
@@ -75,6 +75,8 @@ class Worker {
   std::optional<StepLoops> steps;
 
  private:
+  // Makes this node leave the job, because as a replacement process it cannot replay the program
+  // correctly. Throws Error instead if too few nodes would remain.
   [[noreturn]] void withdraw(WorkerGeneration& generation);
 
   const WorkerHost host_;

@@ -8,7 +8,8 @@
 
 namespace hemiola::sim {
 
-// 16 bytes, so the four children of a heap node share a cache line.
+// An entry of the queue: when an event is due, and its slot (its index in the simulator's array of
+// events). It has 16 bytes, so the four children of a heap node share a cache line.
 struct Due {
   int64_t when = 0;    // nanoseconds
   uint64_t order = 0;  // a random number in the high half, the event's slot in the low half
@@ -23,7 +24,7 @@ struct Due {
   }
 };
 
-// Invariant: no element comes before its parent; the parent of i is (i - 1) / 4.
+// A 4-ary min-heap. Invariant: no element comes before its parent; the parent of i is (i - 1) / 4.
 class EventQueue {
  public:
   bool empty() const { return heap_.empty(); }

@@ -12,6 +12,7 @@
 
 namespace hemiola::sim {
 
+// One fault. The functions below create each kind and describe its effect.
 struct Fault {
   enum class Kind : uint8_t {
     drop_link,
@@ -38,15 +39,15 @@ struct Fault {
   bool reset = false;  // drop_link: to each end it looks as if the other had closed the connection
 };
 
-// Breaks the connection and loses the messages in flight, in both directions. Both ends get
-// PeerLost, and PeerUp with again = true after the span.
+// Breaks the connection and loses the messages in flight, in both directions. Both ends get the
+// event PeerLost, and after the span the event PeerUp with again = true.
 Fault drop_link(Instant at, NodeId a, NodeId b, Duration span);
 // Holds back messages from `from` to `to` during the span, then delivers them in order. Neither end
-// gets an event. kWithoutEnd: they never arrive.
+// gets an event. If the span is kWithoutEnd, they never arrive.
 Fault cut_one_way(Instant at, NodeId from, NodeId to, Duration span);
 // Messages sent during the span take longer by `extra`.
 Fault clog(Instant at, NodeId from, NodeId to, Duration span, Duration extra);
-// Stops the node's loop and workers; its messages pile up. Ends after the span, or at a thaw.
+// Stops the node's event loop and workers; its messages pile up. Ends after the span, or at a thaw.
 Fault freeze(Instant at, NodeId node, Duration span);
 Fault thaw(Instant at, NodeId node);
 // Work that the node's workers begin during the span takes `factor` times as long.
@@ -59,7 +60,8 @@ Fault restart(Instant at, NodeId node);
 // `a` loses the connection at once, but `b` notices only after the span: until then its messages
 // are lost, and it refuses new connections from `a` because it believes in the old one.
 Fault half_open(Instant at, NodeId a, NodeId b, Duration span);
-// The membership store does not answer during the span, and proposals are lost.
+// The membership store (the external service that records which nodes are in the job) does not
+// answer during the span, and proposals of a new membership are lost.
 Fault store_away(Instant at, Duration span);
 
 // The membership store loses the membership, as if there had never been one.
@@ -68,9 +70,9 @@ Fault store_forgets(Instant at);
 // Asks the node to leave the job gracefully.
 Fault leave(Instant at, NodeId node);
 
-// "freeze node 2 at 1.500000 s for 0.250000 s"
+// For example "freeze node 2 at 1.500000 s for 0.250000 s"
 std::string to_string(const Fault& fault);
-// "lost links", "freezes", ...
+// The name of a kind of fault in reports, such as "lost links" or "freezes".
 const char* plural_of(Fault::Kind kind);
 
 // What a random schedule contains.

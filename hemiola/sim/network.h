@@ -18,7 +18,7 @@ namespace hemiola::sim {
 inline constexpr Instant kForever{std::numeric_limits<int64_t>::max()};
 inline constexpr Duration kWithoutEnd{std::numeric_limits<int64_t>::max()};
 
-// at + span, or for ever if the span has no end.
+// Returns at + span, or kForever if the span has no end.
 constexpr Instant until(Instant at, Duration span) {
   return span.ns >= kForever.ns - at.ns ? kForever : at + span;
 }
@@ -37,16 +37,18 @@ struct NetworkModel {
   void validate() const;
 };
 
-// One direction of the link between two nodes. It keeps the order of its messages.
+// One direction of the link between two nodes. It keeps the order of its messages. Plain integer
+// times are in nanoseconds. A slot is the index of a message in the simulator's array of events.
 struct Link {
   int64_t free_at = 0;        // when the sender may start the next message
   int64_t last_arrival = 0;   // later messages arrive after this
   int64_t last_admitted = 0;  // when the receiver has the last message that arrived
+  // A clog is an injected fault that temporarily raises the latency.
   int64_t clogged_until = 0;
   int64_t clog = 0;         // added to the latency until then
   Instant held_until{};     // a one-way cut holds arrivals until then
   Instant down_until{};     // no connection before this
-  uint32_t generation = 0;  // messages of an earlier generation were lost
+  uint32_t generation = 0;  // raised when messages in flight are lost, to identify them
   uint32_t ended = 0;       // how many connections the sending end has ended itself
   bool open = false;        // the sending end has a connection
   bool connecting = false;
@@ -54,7 +56,7 @@ struct Link {
   bool was_open = false;
   bool is_half_open = false;      // the sending end has not noticed yet that its connection is gone
   std::vector<uint32_t> waiting;  // slots of messages that wait for the connection, in order
-  std::vector<uint32_t> held;     // slots of messages behind a cut, in order
+  std::vector<uint32_t> held;     // slots of messages that a one-way cut holds back, in order
 };
 
 class Network {

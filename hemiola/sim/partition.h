@@ -36,13 +36,14 @@ struct Partition {
   bool separates(NodeId a, NodeId b) const {
     return cuts.contains({a, b}) || cuts.contains({b, a});
   }
+  // The faults of single links that make up this partition.
   std::vector<Fault> faults() const;
 };
 
 // Draws the shape, the symptom and the links. REQUIRES: nodes >= 2.
 Partition random_partition(Random& random, uint32_t nodes, Instant at, Duration span);
 
-// "node 2 is deaf", "a split", "a partial partition"
+// For example "node 2 is deaf", "a split" or "a partial partition".
 std::string to_string(const Partition& partition);
 
 }  // namespace hemiola::sim

@@ -1,4 +1,5 @@
-// For tests: a machine that answers messages, and worlds of such nodes.
+// For tests of the simulator: a state machine that answers messages, and a simulated job (World)
+// whose nodes run it.
 #pragma once
 
 #include <map>
@@ -74,7 +75,8 @@ inline Membership membership_of(uint32_t nodes, uint32_t workers_each) {
   return membership;
 }
 
-// A world of echoing nodes without a cluster; each worker runs `main`.
+// A simulation of nodes that run Echo. Their membership is fixed, because they do not run the
+// cluster protocol. Each worker runs `main`.
 struct Toy {
   Toy(WorldOptions options, uint32_t nodes, uint32_t workers_each,
       std::function<void(WorkerPort&)> main)

@@ -17,7 +17,8 @@ class Trace {
 
   // The hash depends on every word and on their order.
   void note(uint64_t word) { hash_ = (hash_ ^ word) * 0x9fb21c651e98df25ULL, hash_ ^= hash_ >> 32; }
-  // Adds a line in fixed columns: time in microseconds, node, what, and the rest.
+  // Adds a line in fixed columns: the time in microseconds, the node, the kind of event (`what`)
+  // and its details (`rest`).
   void line(Instant at, NodeId node, std::string_view what, std::string_view rest);
 
   bool recording() const { return record_; }

@@ -1,6 +1,6 @@
 // A worker of the simulated job. It runs the same blocking code as a real worker thread, but on a
-// fiber (a coroutine with its own stack, fiber.h), and is the WorkerPort through which that code
-// makes calls and spends virtual time.
+// fiber (a coroutine with its own stack, fiber.h), and is the WorkerPort (a worker's interface to
+// its node) through which that code posts calls to the event loop and spends virtual time.
 #pragma once
 
 #include <functional>
@@ -34,7 +34,7 @@ class Worker final : public WorkerPort {
   NodeId node() const { return node_; }
   // True also if it will never begin because the job is over.
   bool ended() const { return fiber_.finished() || (over_ && !fiber_.started()); }
-  // "worker 3 on node 1 waits for the table since 1.204000 s"; empty when it has ended.
+  // For example "worker 3 on node 1 waits for the table since 1.204000 s"; empty when it has ended.
   std::string state() const;
 
  private:
@@ -62,7 +62,7 @@ class Worker final : public WorkerPort {
   int64_t lead_ns_ = 0;
   int64_t last_post_ns_ = 0;  // the node's loop gets its calls at strictly increasing times
   int64_t frozen_ns_ = 0;  // how much of the node's frozen time has already been added to its work
-  uint32_t turn_ = 0;      // resume events of earlier turns are ignored
+  uint32_t turn_ = 0;      // identifies the valid resume event; older ones are ignored
   const std::string* over_ = nullptr;  // the reason why the job is over, or null
 };
 

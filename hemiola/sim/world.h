@@ -1,10 +1,11 @@
 // A deterministic simulator for whole jobs.
 //
 // Failures of distributed protocols depend on timing, and are hard to reproduce with real
-// processes. World runs the same state machines and worker code as net::Node does, but runs all
-// nodes, their workers and the network in one thread and in virtual time. All randomness comes from
-// one seed, so a seed reproduces a run bit for bit. For this to hold, simulated code must not
-// depend on a real clock, on memory addresses, or on the order of a hash table.
+// processes. World runs the same state machines and worker code as a real node (net::Node) does,
+// but runs all nodes, their workers and the network in one thread and in virtual time. All
+// randomness comes from one seed, so a seed reproduces a run bit for bit. For this to hold,
+// simulated code must not depend on a real clock, on memory addresses, or on the order of a hash
+// table.
 //
 // A test creates a World with its faults, calls add_node() for each node, and checks the Outcome of
 // run(). WorldOptions::after_event can check invariants after every event.
@@ -54,10 +55,12 @@ struct WorldOptions {
   // a tenth of the time.
   bool hashes_messages = true;
 
-  // Simulates a membership store outside of the nodes. Each node hears from it when it starts.
+  // Simulates an external membership store, the service that records which nodes are in the job and
+  // accepts or rejects their proposals to change that. Each node gets its content when it starts.
   bool membership_store = false;
   bool store_takes_all = false;  // a deliberate defect: the store accepts every proposal
-  // Creates the process that replaces a node that is gone: its core and its workers' code.
+  // Creates the process that replaces a node that is gone: its NodeCore (which owns its state
+  // machines) and its workers' code.
   std::function<std::pair<std::unique_ptr<NodeCore>, std::function<void(WorkerPort&)>>(NodeId)>
       reborn;
 
@@ -97,17 +100,17 @@ class World {
   // Adds a node that is absent at the start; a restart can start it (WorldOptions::reborn).
   void add_absent();
 
-  // Runs without cluster state machines, for tests of other state machines. Each node gets the
-  // membership, PeerUp for all other nodes, and JobStarted; the run ends when all workers have
-  // returned. If `when_ready` is set, nodes first get Connected, and get JobStarted once all have
-  // emitted StateReady.
+  // Runs with a fixed membership and without the cluster state machines, which manage it, for tests
+  // of other state machines. Each node gets the membership, PeerUp for all other nodes, and
+  // JobStarted; the run ends when all workers have returned. If `when_ready` is set, nodes first
+  // get Connected, and get JobStarted once all have emitted StateReady.
   void start_without_cluster(Membership membership, bool when_ready = false);
 
-  // Starts each node with TimerFired{cluster, 0}, and runs until the job is over on all nodes,
-  // nothing more can happen, or a limit is reached. Once the job is over on a node, its state
-  // machines get no more events and its workers get JobEnded. All workers have ended when this
-  // returns. Rethrows what a worker's code threw, except for JobEnded. REQUIRES: it is called only
-  // once.
+  // Starts each node with TimerFired{cluster, 0}, the start event of its cluster state machine, and
+  // runs until the job is over on all nodes, nothing more can happen, or a limit is reached. Once
+  // the job is over on a node, its state machines get no more events and its workers get JobEnded.
+  // All workers have ended when this returns. Rethrows what a worker's code threw, except for
+  // JobEnded. REQUIRES: it is called only once.
   Outcome run();
 
   // Adds a fault; also during the run.
@@ -147,6 +150,7 @@ class World {
     freeze_ends  // the others are handled by the world itself
   };
 
+  // A pending event. Its index in records_ is called its slot.
   struct Record {
     What what{};
     bool admitted = false;  // message: has passed the receiver's card
@@ -179,7 +183,7 @@ class World {
     bool killed = false;
     bool started = false;  // has seen JobStarted
     bool over = false;
-    bool parting = false;
+    bool parting = false;      // its workers are being stopped for a membership change
     uint32_t incarnation = 0;  // numbers the processes that ran as this node
     uint32_t generation = 0;   // numbers its sets of workers, over all its incarnations
     JobOver how;               // if it is over
@@ -220,12 +224,16 @@ class World {
   void handle(NodeId id, uint32_t slot);
   Event event_of(Record& record);
   void note(const Record& record);
+  // Performs the actions, such as sends and timers, that the state machines have put into out_.
   void carry_out(NodeId id, int64_t cost_ns);
   void transmit(NodeId from, Outbox::Send& send, Instant at);
   void depart(uint32_t slot, Instant at);
   void complete(NodeId id, Call& call, Instant at);
+  // A Notice is a state machine's message to its runtime, for example that the job has started.
   void act_on(NodeId id, Notice& notice);
   void start_workers(NodeId id);
+  // A membership change stops a node's workers. Once all have ended, the node gets a `parted`
+  // event.
   void part_workers(NodeId id);
   void report_if_parted(NodeId id);
   bool is_stale(const Record& record);
@@ -237,6 +245,7 @@ class World {
   bool done() const;
   Outcome conclude(std::string stuck);
   std::string describe_remaining() const;
+  // Ends the remaining workers by throwing JobEnded out of their waits.
   void unwind_workers(const std::string& reason);
 
   // Connections and faults.

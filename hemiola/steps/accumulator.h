@@ -1,12 +1,13 @@
-// The memory of exact steps on one node: the sum of the micro-batches that this node has computed,
-// and the result of the step.
+// One node's memory for exact steps, which are synchronous training steps whose gradient does not
+// depend on which nodes compute it (state_machine.h). It holds the sum of the gradients of the
+// micro-batches that this node has computed, and the result of the step.
 //
 // All tensors lie one after the other in one array, which the sum over the nodes (chunked_sum.h)
 // cuts into chunks without regard to their borders. That sum only reads the node's own sum, so if a
 // node fails in the middle of it, the others still have their work.
 //
-// Thread safety: the program's thread calls add() and result(), and the event loop everything else.
-// The protocol keeps them apart (node_steps.h).
+// Thread safety: the thread of the user's training loop calls add() and result(), and the event
+// loop everything else. The protocol keeps them apart (node_steps.h).
 #pragma once
 
 #include <cstddef>
@@ -33,7 +34,8 @@ class Accumulator {
   size_t size() const { return starts_.back(); }
   size_t bytes_per_value() const { return is_fixed() ? sizeof(uint64_t) : sizeof(float); }
 
-  // Adds one of the `terms` micro-batches of a step. Returns the largest exponent in each tensor.
+  // Adds one of the `terms` micro-batches of a step. `ranges` holds the fixed-point range of each
+  // tensor (fixed_point.h). Returns the largest floating-point exponent in each tensor.
   // REQUIRES: each tensor has its declared size, or is empty.
   std::vector<Exponent> add(std::span<const std::span<const float>> tensors, double weight,
                             std::span<const Range> ranges, uint32_t terms);

@@ -1,8 +1,11 @@
-// The calls that a program makes to the state machine of exact steps on its node.
+// The blocking calls that the user's training loop (the *program*) makes to the state machine of
+// exact steps on its node. These are synchronous steps whose batch is cut into micro-batches, which
+// the nodes take on demand (state_machine.h).
 //
 // A new process begins with FetchState. At each step and collective operation, a program calls
-// Arrive, and again after each change of the membership. In a step it then repeats NextMicroBatch,
-// ClaimMicroBatch and ReportMicroBatch until the step is committed.
+// Arrive, and again after each change of the set of nodes. In a step it then repeats
+// NextMicroBatch, ClaimMicroBatch and ReportMicroBatch until the step is *committed*, which means
+// that every node has its result.
 #pragma once
 
 #include <cstddef>
@@ -31,8 +34,9 @@ struct FetchState : StepCall {
   std::optional<Snapshot> snapshot;  // out
 };
 
-// Announces the program's position (meeting.h), and waits for what it is to do there. Unless that
-// is to proceed, the program does it and repeats the call, which then only waits.
+// Announces how many steps and operations the program has completed (meeting.h), and waits for an
+// instruction. If that is not `proceed`, the program follows it and repeats the call, which then
+// only waits.
 struct Arrive : StepCall {
   enum class Answer : uint8_t {
     proceed,
@@ -48,7 +52,8 @@ struct Arrive : StepCall {
   std::optional<Snapshot> snapshot;  // out
 };
 
-// Completes when the nodes that need the state have received it.
+// Sends the program's saved state (its model and optimiser) to the nodes that need it, and
+// completes when they have received it.
 struct GiveState : StepCall {
   GiveState() : StepCall(Op::give_state) {}
   std::vector<std::span<const std::byte>> parts;
@@ -62,8 +67,9 @@ struct NextMicroBatch : StepCall {
   std::optional<Assignment> assignment;  // out; nothing if the step is committed
 };
 
-// Asks whether to add a micro-batch that the program has computed. If the claim is accepted, the
-// program calls NodeSteps::add() before its generation can end, and then ReportMicroBatch.
+// Asks whether to add a micro-batch that the program has computed to this node's sum; another node
+// may have been faster. If the claim is accepted, the program calls NodeSteps::add() before the set
+// of nodes can change, and then ReportMicroBatch.
 struct ClaimMicroBatch : StepCall {
   ClaimMicroBatch() : StepCall(Op::claim) {}
   Claim claim;  // in, and out

@@ -1,14 +1,16 @@
-// Adds up the sums of all nodes and gives each node the result, without a central node and in
-// bounded memory.
+// The all-reduce of a synchronous training step (state_machine.h). Each node has summed the
+// gradients of its own micro-batches. This class adds up these sums and gives each node the result,
+// without a central node and in bounded memory.
 //
 // The array of all tensors is cut into chunks, which the nodes own in turn. Every node sends its
 // sum of a chunk to the chunk's owner (Kind::partial_sum). The owner adds them, converts the total
 // to floats, and sends these to everybody (Kind::summed_chunk). That is a reduce-scatter and an
 // all-gather, so a node sends and receives about 12 bytes per value however many nodes there are.
 //
-// A node sends its sum of a chunk only when it has the results of all chunks that are more than a
-// window before it. Since a result needs the sums of all nodes, the slowest one sets the pace, and
-// nobody buffers more than a window. A node that has computed nothing sends empty messages.
+// A node sends its sum of a chunk only when it has the results of all chunks that are more than
+// Tuning::window chunks before it. Since a result needs the sums of all nodes, the slowest one sets
+// the pace, and nobody buffers more than a window. A node that has computed nothing sends empty
+// messages.
 //
 // Both messages consist of the chunk's number and its values.
 #pragma once
@@ -28,7 +30,8 @@ class ChunkedSum {
   // `accumulator` must outlive this.
   ChunkedSum(NodeId self, uint32_t nodes, const Tuning& tuning, Accumulator& accumulator);
 
-  // `contributes`: this node has added a micro-batch in this step.
+  // `ranges` holds the fixed-point range of each tensor (fixed_point.h). `contributes` says whether
+  // this node has added a micro-batch in this step.
   void begin(const StepOutcome& outcome, std::vector<Range> ranges, bool contributes, Outbox& out);
   // Other nodes may begin earlier, so this may be called before begin().
   void on_partial_sum(const Bytes& body, Outbox& out);

@@ -1,9 +1,11 @@
-// The leader's part of the exact steps protocol (state_machine.h). It handles no tensors.
+// The part of the exact steps protocol (synchronous training; see state_machine.h) that runs on the
+// *leader*, the node that coordinates the job. It assigns micro-batches to the nodes, starts the
+// sum of their gradients, and *commits* the step when all have the result. It handles no tensors.
 //
-// A coordinator lives for one generation, and knows nothing that the nodes could not tell its
-// successor. It begins by asking every node where it is. If any has committed a step, then all have
-// the result of that step, so the others commit it too. The micro-batches that survivors have added
-// in the open step stay valid, and only the rest is assigned again.
+// A coordinator lives until the set of nodes changes, and knows nothing that the nodes could not
+// tell its successor. It begins by asking every node where it is. If any has committed a step, then
+// all have the result of that step, so the others commit it too. The micro-batches that survivors
+// have added in the current ("open") step stay valid, and only the rest is assigned again.
 #pragma once
 
 #include <functional>
@@ -20,18 +22,20 @@
 
 namespace hemiola::steps {
 
-// What the coordinator has to do with the cluster protocol on the same node.
+// The coordinator's callbacks into this node's cluster state machine, which manages the set of
+// nodes.
 struct ClusterLink {
   // Whether the job has been asked to stop.
   std::function<bool()> is_stopping = [] { return false; };
-  // No node may leave while the others do not all have the model, because it might be the last one
-  // that does.
+  // While this is set to true, nodes that ask to leave have to wait. That is needed while some
+  // nodes lack the model, because a leaving node might be the last one that has it.
   std::function<void(bool)> defer_departures = [](bool) {};
 };
 
 class Coordinator {
  public:
-  // `options` must outlive this. `names`: as for Meeting.
+  // `options` must outlive this. `names` holds, by rank, the numbers under which the nodes appear
+  // in messages to the user.
   Coordinator(const Options& options, std::vector<NodeId> names, ClusterLink cluster);
 
   // Takes the messages that messages.h describes as "node -> leader".

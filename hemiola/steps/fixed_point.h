@@ -1,4 +1,5 @@
-// The range of a tensor's fixed-point sum.
+// The range of the fixed-point numbers in which a gradient tensor is summed over the micro-batches
+// of a training step.
 //
 // Floating-point addition rounds, so a sum depends on the order of its terms. Integer addition does
 // not. Each value is therefore converted to a 64-bit integer, and all nodes must agree on the unit
@@ -53,7 +54,7 @@ struct Range {
   bool operator==(const Range&) const = default;
 };
 
-// Whether such a tensor has a sum to compute.
+// Whether a tensor whose largest exponent is `largest` has a sum to compute.
 constexpr bool has_sum(Exponent largest) { return largest != kUnused && largest != kNotFinite; }
 
 }  // namespace hemiola::steps

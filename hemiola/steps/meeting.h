@@ -1,4 +1,5 @@
-// On the leader: brings the programs of all nodes to the same position, with the same model.
+// Brings the *programs* of all nodes, which are the user's training loops, to the same position
+// with the same model. It runs on the node that coordinates synchronous training (state_machine.h).
 //
 // Every program announces its arrival at each step and each collective operation, and waits for
 // permission to proceed. Its *position* is the number of steps and operations before that. Three
@@ -9,8 +10,7 @@
 // - If a new process has no model yet, the first program to arrive sends it its state. The new
 //   program loads it when it comes to the same position, which the job cannot pass without it.
 // - If the arrivals carry hashes of the model, the nodes that differ from the majority get the
-// state
-//   of a node that does not.
+//   state of a node of the majority.
 //
 // At a step without a comparison or a transfer, a program may proceed at once, so a fast node does
 // not wait for the optimizer of a slow one. Otherwise it waits for all others.
@@ -35,7 +35,8 @@ class Meeting {
   void set_lacks_model(NodeId node) { need_state_.insert(node); }
   bool all_have_model() const { return need_state_.empty(); }
 
-  // Returns what is wrong if the node is not where the others are, and otherwise an empty text.
+  // Returns an error message if the node is not at the same position as the others, and otherwise
+  // an empty string.
   std::string on_arrival(NodeId node, const Arrival& arrival);
   void on_state_received(NodeId node);
   // Orders the transfers of state that are due, and returns the nodes that may now proceed.

@@ -1,5 +1,7 @@
-// The messages of the exact steps protocol, in the order in which a step uses them
-// (state_machine.h). Nodes are named by their rank, so the leader is node 0.
+// The messages of the exact steps protocol (synchronous training; see state_machine.h), in the
+// order in which a step uses them. Nodes are named by their rank, so the *leader*, which
+// coordinates them, is node 0. A *program* is the user's training loop on one node. The *open* step
+// is the current one, and a step is *committed* when every node has its result.
 //
 // All of them travel in streams (core/streams.h), which neither lose nor reorder them. decode()
 // throws Error for a body that is malformed. The messages that carry tensors and state are
@@ -24,8 +26,8 @@ inline constexpr NodeId kLeader{0};
 // committed.
 struct OpenStep {
   uint64_t step = 0;
-  uint32_t repeats = 0;       // how often it was repeated because a range did not fit
-  std::vector<Range> ranges;  // by tensor
+  uint32_t repeats = 0;       // how often it was repeated because a value did not fit its range
+  std::vector<Range> ranges;  // by tensor: its fixed-point range (fixed_point.h)
 
   void write(Writer& out) const;
   static OpenStep read(Reader& in);
@@ -36,6 +38,7 @@ struct MicroBatchReport {
   uint32_t index = 0;
   uint64_t examples = 0;
   double weight = 0;
+  // Numbers of which the program wants the mean, such as the loss.
   std::vector<double> values;
   std::vector<Exponent> largest;  // by tensor
 
@@ -43,7 +46,8 @@ struct MicroBatchReport {
   static MicroBatchReport read(Reader& in);
 };
 
-// Kind::step_status, node -> leader, at the start of a generation: where the node is.
+// Kind::step_status, node -> leader, after each change of the set of nodes: how far the node has
+// come.
 struct StepStatus {
   bool has_model = false;  // false in a new process, until it has received the state
   OpenStep open;
@@ -68,7 +72,8 @@ struct Arrival {
   static Arrival read(Reader& in);
 };
 
-// Kind::send_state, leader -> a node whose program waits at its arrival.
+// Kind::send_state, leader -> a node whose program waits after its Arrival: send the program's
+// state (its model and optimiser) to these nodes.
 struct SendState {
   std::vector<NodeId> to;
 
@@ -88,14 +93,16 @@ struct StepsFailed {
 // Kind::assignment, leader -> node: compute this micro-batch of the open step.
 struct Assignment {
   uint32_t index = 0;
+  // Those that are planned for this node later, so that it can prefetch their data.
   std::vector<UpcomingMicroBatch> upcoming;
 
   void write(Writer& out) const;
   static Assignment read(Reader& in);
 };
 
-// Kind::claim, node -> leader: the node has computed a micro-batch, and asks whether to add it.
-// Kind::claim_answer is the same message with the answer.
+// Kind::claim, node -> leader: the node has computed a micro-batch, and asks whether to add it to
+// its sum, because another node may have computed it too. Kind::claim_answer is the same message
+// with the answer.
 struct Claim {
   uint64_t step = 0;
   uint32_t index = 0;

@@ -1,10 +1,13 @@
-// What a node knows of the exact steps. It outlives changes of the membership, whereas the state
-// machine (state_machine.h) is made anew for each.
+// One node's state in the exact steps protocol (synchronous training; see state_machine.h). It
+// outlives changes of the set of nodes, whereas the state machine is created anew after each. The
+// *program* is the user's training loop. The *open* step is the current one, and a step is
+// *committed* when every node has its result.
 //
 // Thread safety: it belongs to the event loop, with two exceptions that need no lock, because the
 // protocol makes the loop leave these parts alone meanwhile:
 //
-// - From an accepted claim until it reports the micro-batch, the program calls add().
+// - From the permission to add a micro-batch (an accepted Claim) until it reports that it has, the
+//   program calls add().
 // - From the commit of a step until its arrival at the next one, the program uses the result.
 #pragma once
 

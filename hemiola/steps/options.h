@@ -1,4 +1,5 @@
-// The options of the exact steps protocol (state_machine.h). They are equal on all nodes.
+// The options of the exact steps protocol (state_machine.h): synchronous training in which the
+// nodes sum the gradients of micro-batches, by default in fixed point. They are equal on all nodes.
 #pragma once
 
 #include <cstddef>
@@ -13,8 +14,8 @@ namespace hemiola::steps {
 enum class Sabotage : uint8_t {
   none,
   accepts_duplicates,  // both copies of a duplicated micro-batch are added
-  forgets_added,       // after a membership change, a node does not say what it has added
-  commits_early,       // a step is committed as soon as one node has its result
+  forgets_added,       // after the set of nodes changes, a node does not say what it has added
+  commits_early,       // a step counts as complete as soon as one node has its result
   ignores_overflow,    // a step is not repeated if its values do not fit the fixed-point range
 };
 

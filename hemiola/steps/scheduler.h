@@ -1,4 +1,5 @@
-// Decides which node computes which micro-batch, so that a step ends as early as it can.
+// Decides which node computes which micro-batch, so that a synchronous training step
+// (state_machine.h) ends as early as it can.
 //
 // Shares that are fixed in advance suffer from every wrong estimate of a node's speed, but a node
 // that learns of a micro-batch only when it asks cannot prefetch its data. So the scheduler does
@@ -7,7 +8,8 @@
 //
 // Near the end of a step, a slow node gets no micro-batch that the faster ones would reach sooner.
 // When nothing is left to assign, an idle node duplicates a micro-batch that another node is
-// computing, if it would clearly finish first. The first node to claim a micro-batch adds it.
+// computing, if it would clearly finish first. Only the result of the first node to finish (to
+// *claim* the micro-batch) is added to the gradient.
 #pragma once
 
 #include <cstdint>
@@ -27,7 +29,7 @@ class MicroBatchScheduler {
   // Begins a step, or its repetition. `accepted` says for each micro-batch whether a node has it in
   // its sum already.
   void open(uint64_t step, std::vector<bool> accepted);
-  // The node's program has come to the open step, and computes nothing.
+  // The node's training loop has reached the open (current) step, and is not computing anything.
   void set_idle(NodeId node);
   // The node has computed a micro-batch. Returns whether it is the first one to have done so in the
   // open step.
@@ -36,8 +38,7 @@ class MicroBatchScheduler {
   // Finds work for idle nodes.
   struct Decisions {
     std::vector<std::pair<NodeId, Assignment>> assignments;
-    // If nothing else happens until then, a micro-batch will be late, so this is to be called
-    // again.
+    // When to call assign() again if nothing else happens, because a micro-batch will then be late.
     std::optional<Instant> ask_again;
   };
   Decisions assign(Instant now);

@@ -4,10 +4,11 @@
 // the same whichever nodes have computed it, and a failure must neither lose a micro-batch nor
 // count one twice. A step therefore goes as follows:
 //
-//   1. Each program arrives at the step (meeting.h), and the leader assigns it micro-batches one at
-//      a time (scheduler.h).
-//   2. A micro-batch may be computed on two nodes, but a sum cannot be taken apart. So a node
-//      claims it from the leader before it adds it to its own sum (accumulator.h).
+//   1. Each node's *program*, which is the user's training loop, arrives at the step (meeting.h),
+//      and the leader, the node that coordinates the job, assigns it micro-batches one at a time
+//      (scheduler.h).
+//   2. A micro-batch may be computed on two nodes, but a sum cannot be taken apart. So a node asks
+//      the leader for permission (*claims* it) before it adds it to its own sum (accumulator.h).
 //   3. When all micro-batches are added, the leader checks that the values fit their fixed-point
 //      ranges (fixed_point.h). The nodes then add up their sums (chunked_sum.h).
 //   4. Each node tells the leader that it has the whole result. When all have, the leader opens the
@@ -16,10 +17,9 @@
 // Steps 3 and 4 need nothing from the programs, so a node whose program is still busy with a
 // duplicated micro-batch delays nobody.
 //
-// A *program* is the user's training loop, of which each node runs one. A state machine lives for
-// one *generation*, the time between two changes of the membership, and starts from what its
-// predecessor has left in NodeSteps. coordinator.h explains how the leader finds out where the job
-// is.
+// A state machine lives for one *generation*, the time between two changes of the set of nodes (the
+// members), and starts from what its predecessor has left in NodeSteps. coordinator.h explains how
+// the leader finds out where the job is.
 //
 // Invariants:
 // - Among the members, each micro-batch of the open step is in at most one accumulator.
@@ -77,7 +77,7 @@ class StepStateMachine : public StateMachine {
   bool has_claimed_ = false;  // the leader has been asked, and the program has no answer yet
 
   // From the leader, until the program takes them.
-  bool knows_open_step_ = false;  // no call is served before
+  bool knows_open_step_ = false;  // no call is served until this is set
   bool may_proceed_ = false;
   std::optional<SendState> state_order_;
   std::optional<Assignment> assignment_;

@@ -1,9 +1,10 @@
-// Sends a program's state, which may have gigabytes, from one node to others.
+// Sends the state of the user's program (its model and optimiser), which may have gigabytes, from
+// one node to others, such as a node that has just joined.
 //
 // The sender reads straight from the program's memory while the program waits. It sends the state
 // in chunks (Kind::state_chunk), and never more than a window of them ahead of the receiver's
 // confirmations (Kind::state_chunk_received), so it needs no copy of the whole. The first message
-// has the size and the note, and each later one the next bytes.
+// has the size and Snapshot::note, and each later one the next bytes.
 #pragma once
 
 #include <cstddef>
@@ -22,7 +23,7 @@ namespace hemiola::steps {
 // A program's state as a node has received it.
 struct Snapshot {
   Bytes state;
-  std::string note;  // the runtime's account of where in the program the state was saved
+  std::string note;  // describes where in the program the state was saved
   bool is_checkpoint = false;
 };
 

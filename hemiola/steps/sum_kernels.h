@@ -1,5 +1,5 @@
-// The loops that add a micro-batch's tensor to a node's sum, for one instruction set
-// (kernels/vec.h). This header must not contain inline functions.
+// The loops that add the gradient tensor of one micro-batch to a node's sum, in fixed or floating
+// point, for one instruction set (kernels/vec.h). This header must not contain inline functions.
 #pragma once
 
 #include <cstddef>
@@ -12,8 +12,9 @@ namespace hemiola::steps {
 struct SumKernels {
   static const SumKernels baseline, avx2, avx512;
 
-  // `top` is Range::top(). Products are rounded towards zero, to the same integers on every
-  // machine. Those that do not fit give an arbitrary sum.
+  // `top` sets the scale: a product with this exponent would become an integer between 2^62 and
+  // 2^63 (Range::top()). Products are rounded towards zero, to the same integers on every machine.
+  // Those that do not fit give an arbitrary sum.
   int (*add_fixed)(uint64_t* sum, const float* values, size_t count, float weight, int top,
                    bool first) = nullptr;
   int (*add_float)(float* sum, const float* values, size_t count, float weight,

@@ -40,7 +40,9 @@
 namespace hemiola {
 
 // Each node has one instance for the whole run, which its workers share. The node's first worker
-// acts for the node; the others only take part in the sums that synchronise the steps.
+// acts for the node; the others only take part in the all-reduce sums (`Sum`) that synchronise the
+// steps above. A shard is a file with one node's share of the state, and the manifest lists the
+// files of a checkpoint.
 class Checkpoints {
  public:
   using Log = std::function<void(Level, const std::string&)>;
@@ -60,7 +62,8 @@ class Checkpoints {
 
   // The state of the run at the moment of a checkpoint.
   struct Point {
-    // With the finished blocks of the current pass. The first worker of a node calls it.
+    // Returns the run's progress, including which blocks (units of work) of the current pass over
+    // the data are finished. The first worker of a node calls it.
     std::function<ProgressLog()> log;
     uint32_t epoch = 0;   // how many epochs are finished
     double elapsed = 0;   // seconds since the run began
@@ -73,8 +76,8 @@ class Checkpoints {
     std::function<std::vector<EpochRecord>()> epochs;
     RowsRecovered recovered{};       // so far; a resumed run still reports the rows that were lost
     const Contents* held = nullptr;  // if set, it is written instead of the current state
-    // If set, worker 0 calls it when a checkpoint is really taken. at() no longer reads the parts
-    // once it has returned.
+    // If set, worker 0 calls it when a checkpoint is really taken. The byte ranges that it returns
+    // must stay valid until at() returns.
     std::function<ProgramState()> program_state;
   };
   // Takes a checkpoint if one is due. This is a collective: every worker of the job must call it at

@@ -47,6 +47,8 @@ class ThreadAllReduce {
   std::vector<double> sum_, result_;
 };
 
+// A stub of a worker's interface to its node. It allows no calls, and its clock advances by a
+// millisecond whenever it is read.
 class QuietPort final : public WorkerPort {
  public:
   explicit QuietPort(WorkerId worker) : worker_(worker) {}
@@ -62,7 +64,8 @@ class QuietPort final : public WorkerPort {
   Instant time_;
 };
 
-// A job whose rows tell their epoch: in epoch e, all of row k is k + 1000 e, state included.
+// A job whose rows show in which epoch they were saved. In epoch e every float of row k, including
+// the optimiser's state, is k + 1000 e.
 struct CheckpointedJob {
   CheckpointedJob(std::string folder, uint32_t nodes, const FileStore& store = disk(),
                   CheckpointOptions wanted = {.every = {.epochs = 1}, .buffer_bytes = 64})
@@ -147,8 +150,8 @@ struct CheckpointedJob {
   CheckpointOptions options;
   std::vector<std::unique_ptr<TableSet>> sets;
   std::function<ProgramState()> program_state;
-  std::mutex mutex;  // guards said and saved
-  std::vector<std::string> said;
+  std::mutex mutex;                // guards said and saved
+  std::vector<std::string> said;   // the lines that were logged
   std::vector<std::string> saved;  // the folders of the checkpoints that were announced
   std::vector<std::unique_ptr<Checkpoints>> checkpoints;
   ProgressLog progress_log;

@@ -25,13 +25,14 @@ CheckpointEvery parse_every(std::string_view text);
 struct CheckpointOptions {
   CheckpointEvery every{.seconds = 600};
   std::string folder;  // all nodes must see it
-  uint32_t keep = 2;
-  // Checkpoints resumed + 1 .. last_before were damaged when this run resumed, and are deleted.
+  uint32_t keep = 2;   // how many of the newest checkpoints are kept
+  // Checkpoints are numbered, and `resumed` is the one that this run resumed from. The later ones,
+  // up to `last_before`, were damaged, and are deleted.
   uint32_t resumed = 0, last_before = 0;
   uint32_t buffer_bytes = 1 << 20;
   uint32_t buffers = 64;  // hold the data that wait to be written
-  // How long node 0 waits for the other nodes' parts after it has written its own. The short
-  // timeout applies once it knows that a node may have failed.
+  // How long node 0 waits for the other nodes' parts of a checkpoint after it has written its own.
+  // The short timeout applies once it knows that a node may have failed.
   double patience_seconds = 60, short_patience_seconds = 2;
 };
 

@@ -27,8 +27,8 @@ namespace hemiola {
 // whose rows depend on the data may have more rows or fewer.
 void require_fits(const Manifest& manifest, const JobData& now);
 
-// Tables are read in bounded memory (stored_rows.h), and by one thread at a time. Only if the data
-// have changed does the mapping of rows take 4 bytes per row.
+// Tables are read in bounded memory (stored_rows.h), and by one thread at a time. If the data have
+// changed, the mapping of rows takes another 4 bytes per row.
 class CheckpointReader {
  public:
   // REQUIRES: the checkpoint is verified. Throws Error if its files contradict the manifest.
@@ -49,19 +49,20 @@ class CheckpointReader {
   // Describes changes in the data, such as "212 new entities, 3 are gone". Empty if there are none.
   std::string changes() const;
 
-  // Copies a row's values followed by its optimiser state. If the checkpoint holds replicas, the
-  // result is their mean. REQUIRES: the table is dense, and row.size() is its row length.
+  // Copies a row's values followed by its optimiser state. If the checkpoint holds replicas (a copy
+  // of the model for each worker), the result is their mean. REQUIRES: the table is dense (its keys
+  // are 0 to n - 1), and row.size() is its row length.
   void row(TableId table, Key key, std::span<float> row) const;
 
-  // Visits the rows of one partition of a sparse table, always in the same order. Throws Error if
-  // their ids are invalid.
+  // Visits the rows of one partition (a fixed group of keys) of a sparse table (whose keys are any
+  // 64-bit ids), always in the same order. Throws Error if their ids are invalid.
   void each_in_partition(TableId table, uint32_t partition, const RowSource::Visit& visit) const;
 
   // Copies a row of one worker's replica. REQUIRES: manifest().averages.
   void replica_row(WorkerId worker, TableId table, Key key, std::span<float> row) const;
 
-  // The state that the averaging scheme had on a node. Its methods throw Error for missing fields.
-  // REQUIRES: same_rows().
+  // The state that the averaging scheme (the method that synchronises the replicas) had on a node.
+  // Its methods throw Error for missing fields. REQUIRES: same_rows().
   std::unique_ptr<StateFields> kept(uint32_t node) const;
   // The momentum of the scheme, packed like the replicas' values, with zeros for new rows; empty if
   // it had none.

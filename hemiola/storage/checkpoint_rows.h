@@ -1,5 +1,6 @@
-// When a row's owner and all its backups have failed, the last checkpoint is the only source left.
-// CheckpointRows restores such rows while the job keeps running.
+// When the node that owns a parameter row and all nodes that keep backups of it have failed, the
+// last checkpoint is the only source left. CheckpointRows restores such rows while the job keeps
+// running.
 #pragma once
 
 #include <cstdint>
@@ -15,18 +16,19 @@
 
 namespace hemiola {
 
-// Each node has one instance. The folder may also contain checkpoints of other runs, so the members
+// Each node has one instance. The folder may also contain checkpoints of other runs, so the nodes
 // use the newest checkpoint that at least one of them knows to belong to this run.
 class CheckpointRows final : public RowSource {
  public:
   using Log = std::function<void(Level, const std::string&)>;
 
-  // `begun` comes from Checkpoints::begun(). `resumed` is the path of the checkpoint that the run
-  // has resumed from, or empty. The row names in `now` must outlive this object.
+  // `begun` has the numbers of the checkpoints that this node began to write
+  // (Checkpoints::begun()). `resumed` is the path of the checkpoint that the run has resumed from,
+  // or empty. The row names in `now` must outlive this object.
   CheckpointRows(std::string folder, std::vector<uint32_t> begun, std::string resumed, JobData now,
                  Log log);
 
-  // The newest of `begun` that has a manifest.
+  // The newest of `begun` that is complete, which means that it has a manifest.
   uint32_t newest() override;
   // Verifies the checksums, and falls back to an older checkpoint if one is damaged.
   bool prepare(uint32_t number) override;

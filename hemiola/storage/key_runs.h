@@ -1,7 +1,9 @@
-// Finds a row of a saved dense table without keeping anything for each key.
+// Finds a row of a saved dense table (whose keys are 0 to n - 1) without an index entry for each
+// key.
 //
-// A shard lists its rows partition by partition, and the keys of a partition are evenly spaced, for
-// example 5, 1029, 2053. A few thousand such runs therefore describe a table of any size.
+// Each node saves its rows in a file called a shard. A shard lists them in groups called
+// partitions, and the keys of a partition are evenly spaced, for example 5, 1029, 2053. A few
+// thousand such runs therefore describe a table of any size.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +21,7 @@ class KeyRuns {
   // Takes the keys in the order of the files. Returns false if there are too many runs.
   bool add(uint32_t key, Position position);
   // Call it after the last add(). Returns whether it has proved that all keys are distinct and
-  // below `rows`. Keys in an irregular order may fail although they are.
+  // below `rows`. It may return false for valid keys if their order is irregular.
   bool finish(uint32_t rows);
 
   // REQUIRES: finish() has returned true, and the key was added.

@@ -1,4 +1,4 @@
-// For tests: models saved by as many nodes as one likes, without a run.
+// For tests: saves small models as if any number of nodes had trained them, without running a job.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -24,7 +24,7 @@ struct TestTable {
   std::string name;
   std::vector<std::vector<float>> rows;  // the values
   std::vector<std::string> names;        // empty: none
-  uint32_t state_columns = 0;            // row k's are all -k
+  uint32_t state_columns = 0;            // of optimiser state; in row k they all hold -k
   std::vector<uint64_t> ids = {};        // of the rows of a sparse table; empty: it is dense
   RowOptimizer optimizer = {};
 };
@@ -124,7 +124,7 @@ inline JobData test_data(const std::vector<TestTable>& tables) {
   return data;
 }
 
-// What the workers of a job do, one node after the other.
+// Performs the steps of saving a model as the workers of a job would, but one node after the other.
 inline void take_steps(const std::vector<std::unique_ptr<ModelSaver>>& nodes,
                        std::vector<double>& sums) {
   for (uint32_t s = 0; s < ModelSaver::kSteps; ++s) {
@@ -152,14 +152,14 @@ inline void save_model(const std::string& folder, const Manifest& about,
   for (const auto& saver : savers) saver->finish(sums);
 }
 
-// A manifest as the first version wrote it, without a checksum: tests may change it.
+// A manifest in version 1 of the format. That has no checksum, so tests may edit it.
 inline std::string first_version(std::string manifest) {
   manifest.resize(manifest.rfind(",\n  \"checksum\""));
   manifest.replace(manifest.find("\"version\": 3"), 12, "\"version\": 1");
   return manifest + "\n}\n";
 }
 
-// The text of the Error that `doing` ends with.
+// The text of the Error that `doing` throws.
 template <class Doing>
 std::string refusal_of(Doing&& doing) {
   try {

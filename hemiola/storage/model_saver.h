@@ -1,6 +1,6 @@
 // Saves a model that is distributed over several nodes, without gathering it on one of them. Every
-// node writes the rows that it owns as shards, and node 0 adds the manifest (manifest.h).
-// ModelReader puts the shards together again.
+// node writes the rows that it owns to files called shards, and node 0 adds the manifest, which
+// lists the model's files (manifest.h). ModelReader puts the shards together again.
 #pragma once
 
 #include <cstdint>
@@ -35,8 +35,9 @@ class ModelSaver {
  public:
   static constexpr uint32_t kSteps = 3;
 
-  // `about` is the manifest without its tables. `known` produces the text for ModelReader::known()
-  // incrementally, and is called on node 0 only.
+  // `about` is the manifest without its tables. `known` incrementally produces the text about the
+  // training data that is saved with the model (ModelReader::known()), and is called on node 0
+  // only.
   using KnownText = std::function<void(const std::function<void(std::string_view)>& write)>;
   ModelSaver(std::string folder, Manifest about, JobData data, const TableSet& tables,
              KnownText known = {}, const FileStore& store = disk());
@@ -47,8 +48,8 @@ class ModelSaver {
   // On node 0: returns the set_epoch() value of the model in the folder, or 0 if there is none.
   uint32_t epoch_there() const;
 
-  // Sets what the next first step writes, from tables_at_rest(). Without this call it writes the
-  // partitions that the node owns at that time.
+  // Sets the content that step 0 will write next, which comes from tables_at_rest() (shard.h).
+  // Without this call it writes the rows that the node owns at that time.
   void set_shards(std::vector<ShardContent> shards) { contents_ = std::move(shards); }
 
   // Call this on node 0 before any node takes the first step. A node that was removed from the job

@@ -19,7 +19,7 @@ class RowMatch {
   // The identity mapping.
   RowMatch() = default;
   // `names` are the names of the saved rows. If it is empty, rows are matched by their position
-  // within their kind.
+  // within their kind (a range of rows, such as the users or the items).
   RowMatch(std::span<const RowKind> saved, const Dictionary& names, const JobTable& now);
 
   // The row's number in the saved table, or kNew.

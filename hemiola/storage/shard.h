@@ -1,6 +1,8 @@
-// The files that one node contributes to a model or a checkpoint. ShardContent describes the
-// tensors of a file and streams their bytes directly from the tables or replicas, so it keeps
-// nothing for each row. ShardFile writes such a stream in the background.
+// Shards are the files that one node contributes to a model or a checkpoint. They hold either its
+// partitions (groups of rows) of a distributed table, or its workers' replicas (complete copies) of
+// the model. ShardContent describes the tensors of a file and streams their bytes directly from the
+// tables or replicas, so it keeps nothing for each row. ShardFile writes such a stream in the
+// background.
 #pragma once
 
 #include <cstdint>
@@ -93,8 +95,9 @@ class ShardContent {
 };
 
 // Returns the content of this node's shard of each table, or an empty list in all workers but the
-// node's first. It waits until no rotated partition is on its way between two nodes, and returns
-// nothing if that never happens. All workers of the job call it, and `sum` adds over them.
+// node's first. It waits until no partition is in transit between two nodes, as partitions are
+// under the scheme `rotate`, and returns nothing if that never happens. All workers of the job call
+// it, and `sum` adds over them.
 using WorkerSum = std::function<std::vector<double>(std::vector<double>)>;
 std::optional<std::vector<ShardContent>> tables_at_rest(const TableSet& tables, WorkerPort& port,
                                                         const WorkerSum& sum);

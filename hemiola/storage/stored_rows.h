@@ -1,7 +1,9 @@
-// Reads the rows of a saved table, whichever shard they are in, in bounded memory.
+// Reads the rows of a saved table, whichever shard (the file of one node) they are in, in bounded
+// memory.
 //
 // The files are memory-mapped, and their pages are given back after every few megabytes. A dense
-// table is read by key (key_runs.h), and a sparse one by partition. shard.h describes the files.
+// table, whose keys are 0 to n - 1, is read by key (key_runs.h). A sparse table, whose keys are any
+// 64-bit ids, is read by partition (a fixed group of keys). shard.h describes the files.
 #pragma once
 
 #include <cstdint>
@@ -55,8 +57,8 @@ class StoredRows {
   StoredTable table_;
   std::vector<OpenShard> shards_;
   KeyRuns runs_;
-  // By key, and only if there are no runs. Small tables and the files of earlier versions, whose
-  // rows moved between nodes, may need it.
+  // By key, and only if the keys do not form evenly spaced runs. Small tables and the files of
+  // earlier versions, whose rows moved between nodes, may need it.
   std::vector<Position> positions_;
   mutable size_t bytes_since_release_ = 0;
 };

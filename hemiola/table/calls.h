@@ -1,7 +1,8 @@
-// What a worker's Client asks of its node's TableStateMachine.
+// The requests that a worker's Client (client.h) posts to the TableStateMachine, which runs the
+// parameter server's protocol in the node's event loop. A worker's *clock* counts its steps.
 //
-// The state machine empties the lists of changes in a call when it has dealt with them. If a
-// generation ends first, the Client leaves what remains in the TableSet, so no update is lost.
+// The state machine empties the lists of changes in a call when it has dealt with them. If the
+// membership changes first, the Client leaves what remains in the TableSet, so no update is lost.
 #pragma once
 
 #include <vector>
@@ -29,8 +30,8 @@ struct FetchCall : TableCall {
   TableId table;
   Clock needed;  // the rows must contain all updates of earlier clocks
   Access access = Access::read;
-  std::vector<Key> keys;        // rows to cache, or rotated partitions
-  std::vector<Key> leased_out;  // rows of this node, which must be recalled from their holders
+  std::vector<Key> keys;        // rows to cache, or partitions that must move to this node
+  std::vector<Key> leased_out;  // own rows that another node has leased, and must give back
 
   // Out, for each of `keys`: the row, and its slot in the cache, which is pinned for the worker.
   std::vector<float*> rows;
@@ -55,14 +56,15 @@ struct PushCall : TableCall {
   std::vector<OwnedRow> owned;  // rows of this node that the worker has changed itself
 };
 
-// Done at once.
+// Announces rows that the worker will use soon (cache/intents.h). It is done at once.
 struct IntendCall : TableCall {
   IntendCall() : TableCall(Operation::intend) {}
 
   std::vector<Intent> intents;
 };
 
-// What a worker has done with the pointers to one table's rows, which it now gives up.
+// What a worker has done with the pointers to one table's rows, which it now gives up. A pinned
+// slot is a cache entry that is protected from eviction while a worker points to it.
 struct RowUses {
   std::vector<OwnedRow> owned;    // rows of this node that it may have changed
   std::vector<uint32_t> written;  // pinned slots of the cache that it may have changed
@@ -75,7 +77,7 @@ struct RowUses {
 //
 // tick:    The worker is at `clock` from now on. Done when the slowest worker is near enough.
 // barrier: Done when all workers have called it. `clock` is then the one at which all continue.
-// secure:  Sets `safe_point` (Client::secure). Done at once, or with `wait` when it is reached.
+// secure:  Sets `safe_point` (Client::secure). With `wait`, done when the changes are backed up.
 // release: Nothing more. Done at once.
 struct FlushCall : TableCall {
   FlushCall() : TableCall(Operation::tick) {}

@@ -10,8 +10,9 @@
 //   client.push(table, keys, updates);
 //   client.tick();
 //
-// Thread safety: a Client belongs to one worker, in one generation. Calls may block. They throw
-// JobEnded when the generation is over, and Error for an invalid key or length.
+// Thread safety: a Client belongs to one worker, in one generation (the time between two changes of
+// the membership). Calls may block. They throw JobEnded when the generation is over, and Error for
+// an invalid key or length.
 #pragma once
 
 #include <memory>
@@ -45,6 +46,7 @@ class Client final : public SampledRows {
   Client(const Client&) = delete;
   Client& operator=(const Client&) = delete;
 
+  // The number of steps that this worker has completed; tick() advances it.
   Clock clock() const { return clock_; }
   TableSet& tables() { return tables_; }
 
@@ -52,9 +54,9 @@ class Client final : public SampledRows {
   // their first columns. Keys may repeat, but distinct keys are cheaper.
   void pull(TableId table, std::span<const Key> keys, std::span<float> out);
   // Applies the table's optimizer to the rows. `updates` has a whole row for each key if the table
-  // adds, and otherwise a gradient of the row's values. Keys may repeat. This worker sees the
-  // result at once, and others when it has ticked, or earlier. If the call throws, it has changed
-  // nothing.
+  // simply adds its updates (it has no optimizer), and otherwise a gradient of the row's values.
+  // Keys may repeat. This worker sees the result at once, and others when it has ticked, or
+  // earlier. If the call throws, it has changed nothing.
   void push(TableId table, std::span<const Key> keys, std::span<const float> updates,
             OptimizerStep step = {});
 
@@ -63,14 +65,15 @@ class Client final : public SampledRows {
   table::DistinctKeys& distinct_keys(TableId table);
 
   // Pointers to the rows themselves, which are valid until the next tick(), barrier() or secure().
-  // With Access::write, whatever is added to a row counts as pushed; the table must add. Change
-  // rows under a LatchGuard.
+  // With Access::write, whatever is added to a row counts as pushed; the table must have no
+  // optimizer. Lock a row with a LatchGuard on latches() while you change it.
   void rows(TableId table, std::span<const Key> keys, Access how, std::span<float*> out);
   float* row(TableId table, Key key, Access how = Access::write);
   // Ends the validity of these pointers without a tick, so that their copies can be evicted.
   void release_rows();
   Latches& latches(TableId table);
-  // The table as one array, if it is dense, adds, and has always been on this node alone.
+  // The table as one array, if it is dense, has no optimizer, and has always been on this node
+  // alone.
   std::optional<Parameters::Direct> direct(TableId table) const;
 
   // A hint that this worker will use the rows while its clock is in [first, last). It returns at
@@ -86,7 +89,7 @@ class Client final : public SampledRows {
   void here(TableId table, std::span<const Key> keys, std::span<uint8_t> out) const override;
   bool all_here(TableId table) const override;
 
-  // See table/sampling/sampler_set.h.
+  // Reseeds the samplers for a pass over the data; see table/sampling/sampler_set.h.
   void begin_pass(uint32_t pass) { samplers_.begin_pass(pass); }
   // Announces draws from a sampler of the job (TableSet::sampling) for clocks in [first, last);
   // sample() returns them. See table/options/sampling.h.
@@ -104,8 +107,8 @@ class Client final : public SampledRows {
   // Returns an increasing number that stands for all changes of this worker so far. Once
   // safe_point() has reached it, the changes are in the backups and survive the failure of a node.
   // With `wait` it returns only then, and after a round trip to the node that has this node's
-  // backups. Without backups it returns 0. The updates of a strict table take effect only when
-  // their clock ends, so it ticks first if there are any.
+  // backups. Without backups it returns 0. The updates of a strict (bitwise reproducible) table
+  // take effect only when their clock ends, so it ticks first if there are any.
   uint64_t secure(bool wait);
   uint64_t safe_point() const { return tables_.safe_point.load(std::memory_order_acquire); }
 
@@ -124,7 +127,7 @@ class Client final : public SampledRows {
   std::vector<TableStats> stats_;
   std::unique_ptr<table::CallPoster> calls_;
   std::vector<std::unique_ptr<table::TableAccess>> access_;  // by table
-  std::vector<table::Intent> intents_;                       // that go with the next call
+  std::vector<table::Intent> intents_;                       // to be sent with the next call
   SamplerSet samplers_;
 };
 

@@ -1,10 +1,12 @@
 // Finds the clock of the slowest worker of the job, and implements barriers.
 //
-// Bounded staleness needs to know which updates a row is certain to contain. Each node therefore
-// announces a *mark*: the clock of its slowest worker that is not waiting at a barrier.
+// Bounded staleness needs to know which updates a row is certain to contain. A worker's clock is
+// the number of steps that it has completed, and each node announces a *mark*: the clock of its
+// slowest worker that is not waiting at a barrier.
 //
-// - With up to kFanOut nodes, every node sends its mark to every other. A mark travels behind the
-//   node's pushes, so a node's own rows contain all updates below the smallest mark that it has.
+// - With up to kFanOut nodes, every node sends its mark to every other. A mark arrives after the
+//   node's earlier pushes, so a node's own rows contain all updates below the smallest mark that it
+//   has.
 // - With more nodes that would cost too many messages. The minimum then goes up a tree, and the
 //   result comes down again. A mark no longer follows the pushes, so the caller must report a
 //   worker's clock only when its pushes have arrived (needs_receipts()).
@@ -29,13 +31,14 @@ class ClockTree {
   // A worker of this node has begun `clock`, or has come to a barrier during it.
   void worker_at(WorkerId worker, Clock clock);
   void worker_at_barrier(WorkerId worker, Clock clock);
-  // Takes a `mark` or `progress`. False: it cannot be read.
+  // Handles a `mark` or `progress` message (messages.h). Returns false if it is malformed.
   bool take(const ReceivedSection& section);
   // Acts on the calls above: tells other nodes, and passes the barrier if all workers are there.
   void update();
 
   Clock slowest() const { return job_.clock; }
   NodeId slowest_node() const { return job_.slowest; }
+  // How many barriers the job has passed.
   uint32_t barriers() const { return job_.barriers; }
   // The clock at which all workers continued after the last barrier.
   Clock start() const { return job_.start; }

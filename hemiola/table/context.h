@@ -1,4 +1,5 @@
-// What all parts of a node's TableStateMachine share while it handles an event.
+// What all parts of a node's TableStateMachine (state_machine.h), which runs the protocol of the
+// distributed tables, share while it handles an event.
 #pragma once
 
 #include <optional>
@@ -14,16 +15,19 @@ struct Context {
   explicit Context(TableSet& table_set)
       : tables(table_set), place(table_set.place()), frames(place) {}
 
-  // Asks for an event at this time or earlier. The wish is forgotten after the next event, so a
-  // part repeats it whenever it is polled.
+  // Requests a timer event at this time or earlier. The request is forgotten after the next event,
+  // so a part repeats it whenever it is polled.
   void wake_at(Instant when) { wake = std::min(wake.value_or(when), when); }
 
   TableSet& tables;
+  // This node's rank, and the numbers of nodes and workers.
   const Place place;
+  // The messages to and from other nodes.
   Frames frames;
-  std::vector<uint64_t> identities;  // of all members and leaving nodes, by rank
+  std::vector<uint64_t> identities;  // unique process ids of members and leaving nodes, by rank
 
   Instant now;
+  // Collects the effects of the current event, such as messages to send and completed calls.
   Outbox* out = nullptr;
   std::optional<Instant> wake;
 };

@@ -1,9 +1,9 @@
 // Packs the tables' messages into frames, and delivers them reliably and in order.
 //
 // One event often produces several messages for a node, such as pushes to two tables, a pull and a
-// clock mark. They become sections of one frame, which is sent when the event has been handled.
-// Frames travel in a stream (core/streams.h), so no other part deals with broken connections.
-// A node may also send to itself.
+// report of how many steps this node's workers have completed. They become sections of one frame,
+// which is sent when the event has been handled. Frames travel in a stream (core/streams.h), so no
+// other part deals with broken connections. A node may also send to itself.
 #pragma once
 
 #include <deque>
@@ -30,22 +30,26 @@ struct ReceivedSection {
 
 class Frames {
  public:
+  // `place` gives this node's rank and the number of nodes.
   explicit Frames(const Place& place);
 
-  // Frames that are completed until flush() go into `out`.
+  // Frames that are completed until flush() go into `out`, the list of messages that the event loop
+  // sends after the current event.
   void begin_event(Outbox& out) { out_ = &out; }
-  // Starts a section. Write its body, a multiple of 4 bytes, before the next call for that node.
+  // Starts a section, that is, one message. Write its body, a multiple of 4 bytes, before the next
+  // call for that node.
   Writer& open(NodeId to, Section kind, TableId table = {}, size_t expected_bytes = 0);
   // A frame to this node will be sent anyway, so another section costs no message.
   bool is_open(NodeId to) const { return drafts_[to.value].writer.has_value(); }
   void flush();
 
-  // Appends the sections of a frame to received(). False: the frame cannot be read.
+  // Appends the sections of a frame to received(). Returns false if the frame is malformed.
   bool receive(const Envelope& envelope);
   // Does the same for what this node has sent to itself. Returns whether received() has anything.
   bool receive_own();
   std::deque<ReceivedSection>& received() { return received_; }
 
+  // The connection to `peer` works again, so unacknowledged frames are sent again.
   void link_restored(NodeId peer) { streams_.resend_unacked(peer, *out_); }
   size_t unacknowledged_bytes(NodeId peer) const;
 
@@ -55,6 +59,7 @@ class Frames {
     uint16_t table = 0;
     uint32_t bytes = 0;
   };
+  // A frame that is being written.
   struct Draft {
     std::optional<Writer> writer;
     size_t section_at = 0;  // where the last section begins

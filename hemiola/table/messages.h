@@ -3,6 +3,10 @@
 //
 // A "list" is a count followed by the elements. "Keys" and "records" fill the rest of the section.
 // A record is a key followed by a row or an update (store/row_format.h).
+//
+// A worker's *clock* counts its steps, and a copy of a row is *complete* through a clock if it has
+// all updates of earlier clocks. A push is *safe* once the backups contain it. A *generation* is
+// the time between two changes of the membership. CopyMode below defines subscriptions and leases.
 #pragma once
 
 #include <cstdint>
@@ -22,11 +26,11 @@ enum class Section : uint16_t {
   push,         // PushHead, records
   unsubscribe,  // keys whose copies the sender has dropped
   released,     // keys whose leases the sender has ended after a recall; their changes precede this
-  credit,       // nothing: the sender has ticked, and is ready for another round of refreshes
+  credit,       // nothing: the sender has ended a step, and can take more refreshed rows
 
   // From an owner
   rows,         // RowsHead, then records, or rows without keys in the order of a pull
-  round,        // Clock through which the subscribed copies are complete
+  round,        // Clock through which subscribed copies are complete; ends a batch of refreshes
   recall,       // keys whose leases must end
   grant,        // keys whose subscriptions become leases
   push_status,  // PushStatus
@@ -36,15 +40,15 @@ enum class Section : uint16_t {
   drop,        // the number of a batch, then a list of partitions that the receiver should drop
   backup_ack,  // the number of a batch
 
-  // Rotated partitions (rotation/rotation.h)
+  // Rotated partitions, which move as a whole to the node that needs them (rotation/rotation.h)
   partition_request,  // PartitionRequest
   partition,          // PartitionHead, floats: the receiver is its new owner
   partition_copy,     // PartitionHead, floats: for one worker to read
-  partition_arrived,  // PartitionHead, to the giver and the home
+  partition_arrived,  // PartitionHead, to the previous owner and the node that routes requests
   partition_backup,   // PartitionHead, floats
   partition_safe,     // PartitionHead, to all: two neighbours have this version
 
-  // Safe points (safe_points.h)
+  // A round trip to the node that has the sender's backups (safe_points.h)
   ping,  // nothing; answered by `pong`
   pong,
 
@@ -74,7 +78,7 @@ enum class CopyMode : uint32_t {
 
 struct PullHead {
   uint32_t request = 0;  // not 0
-  uint32_t cache = 0;    // strict tables have a cache for each worker
+  uint32_t cache = 0;    // which of the sender's caches; `bsp strict` has one for each worker
   CopyMode mode{};
   Clock needed;  // the answer waits until the rows have all updates of earlier clocks
 };
@@ -91,7 +95,7 @@ struct PushHead {
   uint64_t number = 0;  // counts the sender's pushes to this table, through all generations
   UpdateKind kind{};
   uint32_t resent = 0;  // 1: after a change of the membership; partitions may contain it already
-  Clock clock;          // strict tables apply pushes in the order of these two
+  Clock clock;          // `bsp strict` applies pushes in the order of these two
   WorkerId worker;
   OptimizerStep step;
 };
@@ -113,9 +117,10 @@ struct PartitionHead {
   WorkerId reader;  // of a copy
 };
 
+// Begins an inventory, a node's list of the partitions of which it has copies.
 struct InventoryHead {
   uint64_t identity = 0;
-  uint64_t newest_source = 0;  // RowSource::newest()
+  uint64_t newest_source = 0;  // the sender's newest checkpoint (RowSource::newest())
 };
 
 // A node's copy of a partition.

@@ -1,5 +1,7 @@
 // Everything that one node has of one table. Workers and the event loop share it, and it outlives
-// generations. A table either has a `store` with caches and a log, or it is `rotated`.
+// changes of the membership, each of which begins a new *generation*. A table either has a `store`
+// of the rows that this node owns, with caches of other nodes' rows and a log of sent updates, or
+// it is `rotated`: its partitions move as a whole between the nodes (rotation/rotation.h).
 #pragma once
 
 #include <atomic>
@@ -23,19 +25,21 @@ struct NodeTable {
   // `cache_rows` is the capacity of each of its caches.
   NodeTable(TableId table_id, const TableOptions& table_options, size_t cache_rows);
 
-  // Copies need a base unless they change only by pushes that are sent at once.
+  // A cached copy needs a base, its value before the local changes, unless they change only by
+  // pushes that are sent at once.
   static bool copies_have_bases(const TableOptions& options) {
     return options.spec.optimizer.adds() || options.placement.moves();
   }
-  // The workers of a node share one cache, except in a strict table. There they must not see each
-  // other's updates early, so each has its own, which also holds copies of the node's own rows.
+  // The workers of a node share one cache, except in a strict (bitwise reproducible) table. There
+  // they must not see each other's updates early, so each has its own, which also holds copies of
+  // the node's own rows.
   static uint32_t cache_count(const TableOptions& options, const Place& place) {
     return options.staleness.strict ? place.workers_per_node : 1;
   }
   size_t cache_of(WorkerId worker) const { return worker.value % caches.size(); }
 
   // In a strict table even this node's rows are used through the cache, because their updates must
-  // wait for the end of the clock.
+  // wait for the end of the step on all workers.
   bool uses_own_rows_in_place() const { return is_local || !options.staleness.strict; }
 
   NodeId owner_of(Key key) const { return owners[store->partitioning().partition_of(key)]; }
@@ -51,14 +55,15 @@ struct NodeTable {
   std::optional<RotatedPartitions> rotated;
 
   // The following are set for each generation, before workers start.
-  std::vector<NodeId> homes;   // by partition (recovery/layout.h)
+  std::vector<NodeId> homes;   // by partition: its preferred owner (recovery/layout.h)
   std::vector<NodeId> owners;  // by partition; not for rotated tables
   std::vector<std::unique_ptr<RowCache>> caches;
   std::unique_ptr<Latches> latches;
-  bool is_local = false;  // workers need no state machine, because all rows are here for good
+  bool is_local = false;  // all rows are permanently here, so workers need no state machine
+  // How often a row or a rotated partition has moved to this node in this generation.
   std::atomic<uint64_t> relocations{0};
 
-  // What workers could not report before the generation ended.
+  // Keeps the changes that workers could not pass to the event loop before the generation ended.
   void leave_unreported(std::span<const OwnedRow> owned, RemoteUpdates remote);
   struct Unreported {
     std::mutex mutex;

@@ -1,4 +1,5 @@
-// Reads and writes the lists of keys and of records (a key with a row) in sections of frames.
+// Reads and writes the lists of keys and of records (a key with a row) in the messages of the
+// distributed tables (messages.h).
 #pragma once
 
 #include <map>
@@ -10,7 +11,7 @@
 
 namespace hemiola::table {
 
-// A view of records in a message or in the log.
+// A view of records in a message or in the log of sent pushes.
 class Records {
  public:
   // nullopt unless `bytes` are whole records with valid keys. `row_bytes` may be 0.
@@ -45,7 +46,7 @@ inline void put_keys(Writer& writer, const RowFormat& format, std::span<const Ke
   for (const Key key : keys) to = format.put_key(key, to);
 }
 
-// Collects keys for several nodes, and sends each its list in one section.
+// Collects keys for several nodes, and sends each its list in one message.
 class KeyLists {
  public:
   void add(NodeId to, Key key) { lists_[to].push_back(key); }

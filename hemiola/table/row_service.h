@@ -1,9 +1,11 @@
-// The protocol of a table whose rows have fixed owners and are cached one by one. It routes calls
-// and messages to the classes that do the work:
+// One node's part of the parameter server protocol for a table whose rows have fixed owners and are
+// cached one by one. It routes calls and messages to the classes that do the work:
 //
 //   as a user of rows    RowFetcher, UpdateSender, CacheEvictor   (cache/)
 //   as their owner       RowServer, PushApplier                   (owner/)
 //   against failures     Replicator, Handover                     (recovery/)
+//
+// table_service.h describes the public methods.
 #pragma once
 
 #include <memory>
@@ -67,6 +69,7 @@ class RowService final : public TableService {
   void note_changes(std::span<const OwnedRow> rows, NodeId author);
   void resend_log();
   // The caller of these holds the cache's lock.
+  // Begins and ends the worker's announced uses of rows (cache/intents.h) that are due at `clock`.
   void act_on_intents(WorkerId worker, Clock clock);
   void want(CacheParts& parts, std::span<const Key> keys, CopyMode mode, Clock needed,
             int64_t clocks);
@@ -85,11 +88,11 @@ class RowService final : public TableService {
   std::optional<Handover> handover_;
   bool started_ = false;
   bool is_balanced_ = true;
-  bool repairs_before_start_ = false;  // workers wait until all copies are complete
+  bool repairs_before_start_ = false;  // workers wait until all backups are complete
   uint32_t nodes_resending_ = 0;
   uint64_t reported_sweep_ = 0;
   Clock last_barrier_;
-  uint64_t last_push_of_complete_clocks_ = 0;  // of a strict table
+  uint64_t last_push_of_complete_clocks_ = 0;  // only under `bsp strict`
 };
 
 }  // namespace hemiola::table

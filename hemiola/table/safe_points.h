@@ -1,10 +1,11 @@
 // Tracks when a worker's updates have become durable against the failure of one node.
 //
-// A block of data may be reported as done only when its updates cannot be lost any more. The worker
-// therefore asks for a numbered *point* that follows all its changes so far. A *commit* makes all
-// earlier points safe: every table sends what it holds back, and the commit ends when all of that,
-// and the changes of this node's own rows, have reached the backups. Commits can be expensive, so
-// they keep a distance unless a worker is waiting.
+// A worker may report a block (a part of the training data) as done only when its updates cannot be
+// lost any more. The worker therefore asks for a numbered *point* that follows all its changes so
+// far. A *commit* makes all earlier points *safe*, that is, durable: every table sends what it
+// holds back, and the commit ends when all of that, and the changes of this node's own rows, have
+// reached the backups. Commits can be expensive, so there is a minimum time between them unless a
+// worker is waiting.
 #pragma once
 
 #include <deque>
@@ -21,11 +22,14 @@ class SafePoints {
   SafePoints(Context& context, std::span<const std::unique_ptr<TableService>> services)
       : context_(context), services_(services) {}
 
+  // Returns a new point. With `waited_for` a worker is waiting for it, so a commit begins at once.
   uint64_t add(bool waited_for);
   bool is_safe(uint64_t point) const { return point <= safe_; }
 
+  // The node that has this node's backups has answered a ping, so it has received all earlier
+  // messages. A commit for which a worker waits needs that answer.
   void on_pong() { ++pongs_; }
-  // Begins a commit if one is due. Call it before the services are polled.
+  // Begins a commit if one is due. Call it before the tables' TableService::poll().
   void begin_commit();
   // Publishes the points that have become safe.
   void end_commits();

@@ -1,5 +1,5 @@
 // The state machine that runs the protocol of the distributed tables on one node, for one
-// generation.
+// generation (the time between two changes of the membership).
 //
 // It only connects the parts, which docs/protocols/tables.md describes together:
 //
@@ -20,15 +20,17 @@ namespace hemiola {
 
 class TableStateMachine : public StateMachine {
  public:
-  // After the notice Connected it recovers the partitions if necessary, and reports StateReady when
-  // workers may start. A node that is leaving runs it too, and only hands over what it has.
-  // `lost_rows` supplies partitions that no node has any more. The arguments must outlive this.
+  // When it is told that the links to all nodes are up (Connected), it recovers the partitions if
+  // necessary, and reports StateReady when workers may start. A node that is leaving runs it too,
+  // and only hands over what it has. `lost_rows` supplies partitions that no node has any more. The
+  // arguments must outlive this.
   explicit TableStateMachine(TableSet& tables, RowSource* lost_rows = nullptr);
   ~TableStateMachine() override;
 
+  // Handles one event, and appends its effects, such as messages to send, to `out`.
   void on(Event& event, Instant now, Outbox& out) override;
 
-  // Moves all updates that are not safe yet into the TableSet, for the next generation.
+  // Moves all updates that are not in the backups yet into the TableSet, for the next generation.
   // REQUIRES: the workers' Clients are destroyed. This object gets no more events.
   void end_generation();
 
@@ -40,8 +42,8 @@ class TableStateMachine : public StateMachine {
   // What the protocol holds besides rows. It must not grow with time.
   struct Bookkeeping {
     size_t log_bytes = 0;            // pushes that may have to be sent again
-    size_t directory_entries = 0;    // owned rows that have subscribers or intents
-    size_t retained_partitions = 0;  // rotated partitions that are kept as backups
+    size_t directory_entries = 0;    // owned rows that other nodes have subscribed to
+    size_t retained_partitions = 0;  // backups of moving partitions (rotation/rotation.h)
   };
   Bookkeeping bookkeeping() const;
 

@@ -1,6 +1,9 @@
 // The protocol of one table on one node, as the TableStateMachine sees it. RowService
 // (row_service.h) implements it for tables whose rows are cached one by one, and Rotation
 // (rotation/rotation.h) for tables whose partitions move as a whole.
+//
+// A *generation* is the time between two changes of the membership. It starts with a recovery, in
+// which the nodes exchange *inventories*: lists of the partitions of which they have copies.
 #pragma once
 
 #include <span>
@@ -23,7 +26,8 @@ class TableService {
   // needs only start().
 
   virtual void write_inventory(Writer& writer) const = 0;
-  // Decides from the inventories of all nodes, by rank, who owns what. False: one is unreadable.
+  // Decides from the inventories of all nodes, by rank, who owns what. Returns false if one is
+  // malformed.
   virtual bool plan(std::span<const Bytes> inventories) = 0;
   // Does a limited part of the planned work. Returns true when all of it is done.
   virtual bool hand_over(LostRows& lost_rows) = 0;
@@ -32,15 +36,16 @@ class TableService {
   virtual bool is_ready_for_workers() const = 0;
   // The partitions that this node owns have all the copies that they should have, and no others.
   virtual bool is_replicated() const = 0;
-  // Some partitions are not at their homes, and move there in the next generation.
+  // Some partitions are not on the nodes that should own them (recovery/layout.h), and move there
+  // in the next generation.
   virtual bool needs_rebalancing() const { return false; }
   virtual void end_generation() = 0;
 
-  // False: the section is unreadable.
+  // Handles one message of another node. Returns false if it is malformed.
   virtual bool take(const ReceivedSection& section) = 0;
   // Is called after every event, and sends whatever is due.
   virtual void poll() = 0;
-  // This node's rows now contain all updates of clocks below `complete`.
+  // This node's rows now contain all updates of clocks (training steps) below `complete`.
   virtual void advance(Clock complete, bool at_barrier) = 0;
 
   // The calls of workers (calls.h). A fetch may complete when its `missing` has become 0.
@@ -48,11 +53,12 @@ class TableService {
   virtual void push(PushCall& call) = 0;
   virtual void intend(const TableCall& call, std::vector<Intent>& intents) = 0;
   virtual void flush(const FlushCall& call, RowUses& uses) = 0;
-  // A node that is so far behind with this one's updates that workers must wait.
+  // Returns a node that lags so far behind in confirming this node's updates that workers must
+  // wait.
   virtual std::optional<NodeId> backlog() const { return std::nullopt; }
 
-  // A number that stands for the updates flushed so far. Their workers' clocks count when it is
-  // delivered.
+  // Returns a number that stands for the updates flushed so far. A worker's new clock is announced
+  // to other nodes only when is_delivered() holds for this number.
   virtual uint64_t flushed() const = 0;
   virtual bool is_delivered(uint64_t flushed) const = 0;
 

@@ -1,4 +1,5 @@
-// The tables of one node: the memory that its workers and its event loop share.
+// One node's part of the distributed tables of parameters: the memory that its workers and its
+// event loop share.
 //
 // A TableSet lives as long as the node, through all generations (the times between two changes of
 // the membership). Workers use it through a Client each (client.h). In every generation a new
@@ -49,7 +50,8 @@ class TableSet {
     as_joiner,  // the job has begun without this node, which gets its rows from the others
   };
 
-  // Throws Error for invalid options.
+  // `place` has this node's rank and the numbers of nodes and workers, and `roster` identifies the
+  // members. Throws Error for invalid options.
   TableSet(TableSetup setup, const Place& place, Roster roster = {}, Start start = Start::with_job);
   ~TableSet();
 
@@ -74,10 +76,11 @@ class TableSet {
   table::NodeTable& operator[](TableId table) const { return *tables_[table.value]; }
   TableId find(std::string_view name) const;
 
-  // The tables of the model differ from the tables of this set only under rotation, where
-  // consecutive rotated tables hold one table of the model. Saved models and checkpoints number
-  // tables as the model does.
+  // The tables of the model differ from the tables of this set only under rotation, where whole
+  // partitions move between nodes (rotation/rotation.h). Several consecutive rotated tables then
+  // hold one table of the model. Saved models and checkpoints number tables as the model does.
   bool rotated() const;  // at least one table is
+  // The number of tables of the model.
   uint32_t in_model() const { return static_cast<uint32_t>(model_starts_.size()) - 1; }
   const TableSpec& model_spec(TableId model_table) const;
   TableId model_table_of(TableId table) const;
@@ -108,7 +111,8 @@ class TableSet {
   // How often a row or a rotated partition has relocated to this node in this generation.
   uint64_t relocations(TableId table) const;
 
-  // Where a row is, for tests and their oracles. Only the event loop's thread may call it.
+  // Where a row is, for tests. A lease is a node's right to change a row of another node without
+  // telling the owner. Only the event loop's thread may call it.
   enum class Holding : uint8_t {
     none,
     copy,        // a cached copy
@@ -118,11 +122,11 @@ class TableSet {
   };
   Holding holding(TableId table, Key key) const;
 
-  // The tightest bound of all tables: how far a worker may be ahead of the slowest.
+  // The tightest staleness bound of all tables: how far a worker may be ahead of the slowest.
   const StalenessRule& gate() const { return gate_; }
-  // No other thread or node needs to know when a worker ticks.
+  // No other thread or node needs to know when a worker ticks, that is, ends a step.
   bool ticks_alone() const { return ticks_alone_; }
-  // No other node does, because all tables rotate without a bound.
+  // No other node needs to know that, because all tables rotate and have no staleness bound.
   bool ticks_unheard() const { return ticks_unheard_; }
 
   // The event loop publishes the following for the workers.

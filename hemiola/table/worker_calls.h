@@ -1,7 +1,8 @@
 // Handles the calls of a node's workers (calls.h), and completes each when the worker may continue.
 //
-// It also tells the ClockTree how far the workers are. A worker's clock counts only when the tables
-// have delivered the updates from before it, because other nodes conclude that they have them.
+// It also tells the ClockTree how far the workers are. A worker's clock, the number of steps that
+// it has completed, is reported only when the tables have delivered the updates of these steps,
+// because other nodes conclude from the clock that they have these updates.
 #pragma once
 
 #include <deque>
@@ -22,6 +23,7 @@ class WorkerCalls {
       : context_(context), services_(services), clocks_(clocks), safe_points_(safe_points) {}
 
   void take(TableCall& call);
+  // Reports to the ClockTree the clocks whose updates have been delivered by now.
   void count_delivered_clocks();
   // Completes the calls that need not wait any longer, and warns of long waits.
   void complete_calls();
@@ -40,6 +42,7 @@ class WorkerCalls {
   };
 
   void flush(FlushCall& call);
+  // A node that lags so far behind in confirming this node's updates that workers must wait.
   std::optional<NodeId> backlog() const;
   bool may_complete(const TableCall& call) const;
   std::string reason_for_waiting(const TableCall& call) const;

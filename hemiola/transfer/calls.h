@@ -49,8 +49,8 @@ struct FileCall : Call {
   Op op;
 };
 
-// Addresses any connected node. For a node that is joining a running job, that is the leader, which
-// admits it.
+// Addresses any connected node. For a node that is joining a running job, that is the leader (the
+// coordinating node), which admits it.
 inline constexpr NodeId kAnyNode{UINT32_MAX};
 
 // Sends a request and waits for the answer. The call fails if the other node leaves the job first,

@@ -31,7 +31,8 @@ class NodeFileExchange final : public FileExchange {
   void fetch(const std::string& name, const std::string& path) override;
   std::string read(const std::string& name) override;
 
-  // The FilePlaces that the node's FileServer uses for the requests of other nodes' exchanges.
+  // Maps the name in another node's request to a local path. The node's FileServer uses this as its
+  // FilePlaces (file_transfer.h).
   std::string locate(const std::string& requested);
 
   // Call this after the job has ended and before the node is destroyed. It waits for calls that are

@@ -1,8 +1,8 @@
 // A run's model and checkpoints must end up in the folder of the leader, the node that coordinates
-// the job, even if other nodes cannot see that folder. SendingStore is a FileStore that hides the
-// difference: a file is written locally, and the rename that would publish it uploads it to the
-// leader instead. If the upload fails, for example because the leader has left, the file is
-// published locally.
+// the job, even if other nodes cannot see that folder. SendingStore is a FileStore (the interface
+// through which files are written) that hides the difference: a file is written locally, and the
+// rename that would publish it uploads it to the leader instead. If the upload fails, for example
+// because the leader has left, the file is published locally.
 //
 // To detect a shared folder, each node writes a marker file with a number that identifies its
 // process into its run folder. A node that finds the leader's marker in its own folder does not
@@ -23,6 +23,7 @@ namespace hemiola {
 
 class SendingStore final : public FileStore {
  public:
+  // `instance` is the number that identifies this process.
   SendingStore(CallRunner run_call, NodeId self, uint64_t instance)
       : run_call_(std::move(run_call)), self_{.node = self, .instance = instance} {}
   // Removes the marker file, and the folders that uploads have left empty.
@@ -30,8 +31,9 @@ class SendingStore final : public FileStore {
 
   // Sets the local paths of the run's folder and of its checkpoint folder.
   void enter(const std::string& run, const std::string& checkpoints);
+  // Sets the leader, to which files are uploaded from now on.
   void follow(const Member& leader);
-  // The FilePlaces for files that other nodes upload while this node is the leader.
+  // Returns the local path for a file that another node uploads while this node is the leader.
   std::string place(const std::string& name) const;
 
   int create(const std::string& path, std::unique_ptr<File>& file) const override;

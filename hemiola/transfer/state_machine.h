@@ -22,6 +22,7 @@ class FileStateMachine : public StateMachine {
   // Request ids start at `instance`, which must differ between successive processes of one node.
   explicit FileStateMachine(uint64_t instance) : last_id_(instance) {}
 
+  // Handles one event, and puts the resulting actions, such as messages to send, into `out`.
   void on(Event& event, Instant now, Outbox& out) override;
 
  private:
@@ -43,9 +44,9 @@ class FileStateMachine : public StateMachine {
   std::set<Id> unanswered_;                          // received and not yet answered
   std::deque<NextFileRequest*> servers_;             // threads that wait for a request
   std::set<NodeId> clients_;                         // nodes that have asked for something
-  std::set<NodeId> links_;
-  Membership membership_;             // empty until the first one is known
-  bool membership_changing_ = false;  // a membership change is in progress
+  std::set<NodeId> links_;                           // nodes to which there is a connection
+  Membership membership_;                            // empty until the first one is known
+  bool membership_changing_ = false;                 // a membership change is in progress
 };
 
 }  // namespace hemiola

@@ -38,7 +38,7 @@ struct Totals {
 
 // The rows of one partition of a table (TableShape::partitions), in the engine's own memory.
 // rows[i] is the row with the key i * (number of partitions) + (number of this partition). The
-// pointers are valid until the next step.
+// pointers are valid until the next Run::step().
 class PartitionRows {
  public:
   float* operator[](size_t i) const { return base_ ? base_ + i * stride_ : scattered_[i]; }
@@ -88,8 +88,9 @@ struct Evaluation {
   std::function<void(uint32_t part, Parameters& rows, std::span<double> sums)> evaluate;
   // Computes the metrics from the sums over all parts.
   std::function<std::vector<Metric>(std::span<const double> sums)> metrics;
-  // Optional, for the scheme "rotate": the partition of the first table that a part reads. The part
-  // then runs on the node that has this partition.
+  // Optional, for the scheme "rotate", under which partitions of rows move between nodes: the
+  // partition of the first table that a part reads. The part then runs on the node that has this
+  // partition.
   std::function<Key(uint32_t part)> partition_of = {};
 };
 

@@ -1,5 +1,6 @@
-// How a job is to run: its scheme, where it writes, whom it tells about its progress, and for
-// experiments which faults it suffers. Every field has a default, so `join({})` is a valid job.
+// How a job is to run: its synchronisation scheme, where it writes, whom it tells about its
+// progress, and for experiments which faults it suffers. Every field has a default, so `join({})`
+// is a valid job.
 #pragma once
 
 #include <cstdint>
@@ -85,8 +86,9 @@ struct Config {
   std::optional<std::string> resume = {};
   // For checkpoints that are kept elsewhere, such as in an object store. It copies the newest one
   // to this machine and returns its folder, which must be the same path on all nodes, or an empty
-  // string if there is none. A job that has nothing else to resume from resumes from node 0's
-  // result, also under `hemiola run`. Nodes that join a running job need not call it.
+  // string if there is none. If the job has no other checkpoint, it resumes from the folder that
+  // this returns on node 0, also under `hemiola run`. Nodes that join a running job need not call
+  // it.
   std::function<std::string()> fetch_checkpoint = {};
   bool writes_files = true;  // false: the run has no folder at all
   bool saves_model = true;   // whether Run::finish() saves the tables
@@ -96,7 +98,8 @@ struct Config {
   // neither throw nor use the Run.
   EventListener listener = {};
 
-  // Ends the job gracefully at its next collective operation, with a checkpoint and a summary.
+  // Ends the job gracefully at its next collective operation (see run.h), with a checkpoint and a
+  // summary.
   std::stop_token stop = {};
   // Ends this node at once. Nothing more is saved.
   std::stop_token cancel = {};

@@ -1,5 +1,7 @@
 // What a program may tell the engine about its model and data. All of it is optional. It makes
-// saved models self-describing, lets the engine notice changed data, and tunes the scheme "merge".
+// saved models self-describing, lets the engine notice changed data, and tunes the synchronisation
+// scheme "merge", under which each node trains its own replica of the model and the nodes merge
+// their changes several times per epoch.
 #pragma once
 
 #include <cstdint>

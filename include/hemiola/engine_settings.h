@@ -38,10 +38,10 @@ struct NamedSetting {
   std::string where;  // for error messages: "job.toml:12", "the command line"
 };
 
-// The properties of what is trained that decide which schemes fit it.
+// The properties of what is trained that decide which synchronisation schemes (sync.scheme) fit it.
 struct Workload {
   std::string name = "this program";  // the subject of error messages
-  bool can_average = true;            // the mean of two replicas is a useful model
+  bool can_average = true;            // the mean of two trained copies (replicas) is a useful model
   bool is_dense = false;              // every step changes all parameters
   bool has_partitions = false;        // each block of data needs only a few partitions of the rows
   bool needs_exact_sums = false;      // no update may be lost or rounded, as for counts
@@ -67,7 +67,8 @@ class EngineSettings {
   void declare(Settings& all);
   // Sets every written setting that `all` has, and records them in named().
   void apply(const WrittenSettings& written, Settings& all);
-  // Chooses the scheme, the placement and whatever else the user left open.
+  // Chooses the scheme, the placement (which nodes hold and cache each row) and whatever else the
+  // user left open.
   void complete(const Workload& workload);
   // Records the final value of every setting of `all` in values().
   void record_values(Settings& all);
@@ -78,10 +79,11 @@ class EngineSettings {
   uint32_t workers() const;    // threads on each node
   uint32_t max_nodes() const;  // at any time, including nodes that join later
   bool survives() const;       // the job continues when it loses nodes
-  // Whether etcd or a shared folder stores the membership instead of the launcher.
+  // Whether etcd or a shared folder stores the membership (the current set of nodes) instead of the
+  // launcher.
   bool has_external_store() const;
 
-  // REQUIRES for this group: the settings are complete.
+  // The following functions describe the scheme. REQUIRES: complete() has been called.
   std::string scheme() const;        // "ssp(3)"
   bool shares_memory() const;        // "shared": one node, whose workers update the same rows
   bool averages() const;             // the scheme combines whole replicas instead of rows
@@ -97,8 +99,9 @@ class EngineSettings {
   std::string text(std::string_view key) const;
   // Whether the user has written this setting.
   bool has_named(std::string_view key) const;
-  // Whether the text of a setting in a manifest means the same as its text now. Earlier versions
-  // stored "auto" for defaults, and numbers with more digits.
+  // Whether the text of a setting in the manifest of a checkpoint or saved model (`stored`) means
+  // the same as its text in this job (`now`). Earlier versions stored "auto" for defaults, and
+  // numbers with more digits.
   bool same_value(std::string_view key, const std::string& stored, const std::string& now) const;
   // What the user has written, under the current names. It is enough to rebuild these settings.
   const std::vector<NamedSetting>& named() const;

@@ -27,10 +27,10 @@ enum class ErrorCode : uint8_t {
   diverged,       // the loss or a parameter is not a finite number
   disk_full,      // results cannot be written; a later attempt may find room
   unavailable,    // something that the job needs does not answer; a later attempt may succeed
-  other_job,      // the node at the rendezvous address belongs to another job
+  other_job,      // the node that this one connected to belongs to another job
   cut_off,        // this node cannot reach enough of the others to continue
   state_lost,     // no surviving node has the job's state
-  rows_lost,      // rows and all their backups were lost
+  rows_lost,      // rows of a table were lost together with all their backup copies
   removed,        // the others continue without this node, because it did not answer
   left,           // this node has left on request, and the others continue
   job_over,       // this process joined too late: the job had finished

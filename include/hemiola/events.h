@@ -11,7 +11,8 @@
 //   });
 //
 // Each process has its own stream. Events about the whole job (epochs, membership, the result) come
-// from the process that leads the job at that moment. docs/reference/events.md has the JSON form.
+// from the leader, the process that coordinates the job at that moment. docs/reference/events.md
+// has the JSON form.
 #pragma once
 
 #include <atomic>
@@ -43,7 +44,8 @@ struct EpochRecord {
   double loss = 0;
   uint64_t samples = 0;
   std::vector<Metric> metrics;  // empty if this epoch was not evaluated
-  // For replicas: their root mean square distance from their mean, relative to the mean's norm.
+  // Under schemes that average replicas of the model: their root mean square distance from their
+  // mean, relative to the mean's norm.
   std::optional<double> spread = std::nullopt;
 };
 
@@ -55,7 +57,7 @@ struct LiveState {
   double loss = 0;                // the mean so far on the reporting worker; 0 if there is none
   double samples_per_second = 0;  // of the whole job
   uint32_t nodes = 1;
-  double staleness = 0;     // the mean age of the rows that were read, in clocks
+  double staleness = 0;     // the mean age of the rows that were read, in steps
   double seconds_left = 0;  // an estimate; 0 if unknown
 };
 
@@ -65,7 +67,7 @@ struct RunStarted {
   std::string resumed_from;  // a checkpoint; empty if the run starts from the beginning
   uint32_t nodes = 1;
   uint32_t workers = 1;  // in the whole job
-  std::string scheme;
+  std::string scheme;    // how the workers synchronise, such as "ssp(3)"
 };
 
 // Emitted up to five times a second during training.
@@ -78,10 +80,10 @@ struct EpochFinished {
   uint32_t epochs = 0;  // planned; 0 if the number is not known in advance
 };
 
-// The membership has changed, and training continues with the new set of nodes.
+// Nodes have failed, left or joined, and training continues with the new set of nodes.
 struct NodesChanged {
-  uint64_t generation = 0;
-  uint32_t nodes = 0;  // members of this generation
+  uint64_t generation = 0;  // increases with every such change
+  uint32_t nodes = 0;       // that take part now
   // Totals since the run began.
   uint32_t nodes_lost = 0;
   uint32_t nodes_joined = 0;
@@ -121,7 +123,8 @@ struct WaitingForDiskSpace {
 };
 
 // This process was asked to stop, for example with Ctrl-C, and has begun to shut down gracefully.
-// If a supervisor has started the job's processes, the supervisor emits this event.
+// If Hemiola's supervisor process has started the job's nodes (launch.h), the supervisor emits this
+// event.
 struct StopRequested {};
 
 // A search for hyperparameters, such as `hemiola tune`, has trained and evaluated one candidate.

@@ -19,13 +19,14 @@
 //   }
 //
 // What a micro-batch contributes must depend only on the model and on the micro-batch's numbers,
-// because it may be computed more than once, and by any worker. Exactly one of these counts.
+// because it may be computed more than once, and by any worker. Exactly one of these computations
+// counts.
 //
 // A process that joins a running job, or resumes from a checkpoint, catches up as run.h describes,
-// and steps() jumps to the job's current step. The process may have to go through the rest of the
-// step before that one with a model that is out of date and with gradients of zero.
-// ExactModel::load then overwrites the model at the very point of the program at which it was
-// saved.
+// and steps() jumps to the job's current step. The process may first have to run the end of the
+// previous step, with an outdated model and gradients of zero. This has no effect, because
+// ExactModel::load then overwrites the model, at the same point in the program at which another
+// worker saved it.
 //
 // docs/protocols/exact-steps.md explains the protocol. Thread safety: as for Run.
 #pragma once
@@ -61,7 +62,7 @@ enum class SumPrecision : uint8_t {
 
 // The state that all workers keep equal by applying the same updates: the model, its optimizer, and
 // whatever else the steps change. The functions are called on the program's thread, from within
-// micro_batches() or a collective operation, and must not use the Run.
+// micro_batches() or a collective operation (see run.h), and must not use the Run.
 struct ExactModel {
   std::vector<SummedTensor> tensors;
 
@@ -70,8 +71,8 @@ struct ExactModel {
   std::function<std::vector<std::span<const std::byte>>()> save;
   // Replaces the state by what `save` has returned in another worker, or for a checkpoint.
   std::function<void(std::span<const std::byte>)> load;
-  // A hash of the state, by which workers that round differently are found and repaired. The
-  // default is a hash of what `save` returns.
+  // A hash of the state, by which the engine finds and repairs workers whose state has drifted
+  // because they round differently. The default is a hash of what `save` returns.
   std::function<uint64_t()> hash = {};
   uint32_t check_every = 32;  // steps between two comparisons of the hashes
 
@@ -94,6 +95,7 @@ struct Contribution {
   std::vector<double> values = {};
 };
 
+// The totals over all micro-batches of a step. `values` are weighted means.
 struct StepTotals {
   uint64_t examples = 0;
   double weight = 0;

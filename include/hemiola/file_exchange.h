@@ -1,6 +1,7 @@
 // The nodes of a job do not always share a file system, so the training data may exist on only some
 // of them. A FileExchange lets a node offer files by name and fetch the files that its peers offer.
-// It uses the job's own connections, so only nodes that know the job's secret are served.
+// It uses the job's own connections, so only nodes that know the job's shared secret, which
+// authenticates connections, are served.
 //
 //   if (has_data) {
 //     files.offer([](const std::string& name) -> std::string {
@@ -16,8 +17,9 @@
 // sender fails continues from another node. Include a hash of the content in the name if nodes may
 // have different versions.
 //
-// Thread safety: all methods may be called from any thread that is not a worker. They stay safe
-// after the job has ended, so a thread that is still loading data does not need to be stopped.
+// Thread safety: all methods may be called from any thread other than a worker (a training thread).
+// They stay safe after the job has ended, so a thread that is still loading data does not need to
+// be stopped.
 #pragma once
 
 #include <functional>

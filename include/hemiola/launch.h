@@ -38,8 +38,9 @@ struct LaunchOptions {
   std::vector<std::string> hosts;
   // Runs a command on another host. It is split at spaces.
   std::string ssh = "ssh -o BatchMode=yes";
-  // The `hemiola` executable, which serves the membership store and wraps the command on other
-  // hosts. It must exist under this path on every host.
+  // The `hemiola` executable, which serves the membership store (the service that records which
+  // nodes currently belong to the job) and wraps the command on other hosts. It must exist under
+  // this path on every host.
   std::string program;
 };
 

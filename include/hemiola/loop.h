@@ -21,6 +21,7 @@ class [[nodiscard]] Loop {
     std::optional<T> value;
   };
 
+  // `next` returns the next value, or nothing at the end. `leave` is called on destruction.
   explicit Loop(std::function<std::optional<T>()> next, std::function<void()> leave = {})
       : next_(std::move(next)), leave_(std::move(leave)) {}
   Loop(const Loop&) = delete;

@@ -1,7 +1,10 @@
 // Run: one worker's handle on a distributed training job. Everything that a program does with
 // Hemiola goes through it, and the built-in models use nothing else.
 //
-// All workers run the same program. They may differ in speed, fail, and join at any time:
+// A job consists of nodes (processes), each with one or more workers (training threads). The model
+// is kept in tables of rows that all workers share, and the data are cut into blocks that are
+// assigned to workers on demand. The scheme says how workers synchronise. All workers run the same
+// program. They may differ in speed, fail, and join at any time:
 //
 //   Run run = hemiola::join({.scheme = "ssp(3)"});
 //   Table items = run.table("items", {.rows = 1000, .dim = 64, .init = normal(0.1)});
@@ -89,14 +92,16 @@ class Run {
 
   Table table(const std::string& name, const TableShape& shape);
   Table table(TableSpec spec, TableDetails details = {});
-  // Registers `values` as this worker's copy of a dense model. The program computes in it, and each
-  // step averages it with the other workers' copies as the scheme says. It must start equal in all
-  // workers, and must stay where it is until finish().
+  // Registers `values` as this worker's copy of a dense model. The program computes in it, and
+  // step() averages it with the other workers' copies when the scheme says so. It must start equal
+  // in all workers, and must stay where it is until finish().
   void replica(const std::string& name, std::span<float> values);
-  // Declares a model that is trained in exact steps (exact_steps.h). Such a program has no tables
-  // and no replicas.
+  // Declares a model that is trained in exact steps: synchronous steps whose result does not depend
+  // on the number of workers or on failures (exact_steps.h). Such a program has no tables and no
+  // replicas.
   ExactSteps exact_steps(ExactModel model);
-  // Draws the rows of a table in proportion to `weights`, or uniformly if there are none.
+  // Declares a sampler that draws the rows of a table in proportion to `weights`, or uniformly if
+  // there are none.
   KeySampler sampler(const Table& table, std::vector<float> weights = {});
   KeySampler sampler(SamplerSpec spec);
   // Registers maintenance on the tables, which runs at the moments that `when` selects, while
@@ -150,7 +155,7 @@ class Run {
   Loop<Examples> blocks(size_t count, size_t size);
   // Calls `body` for this worker's share of the plan's blocks, with zero-copy access to the rows. A
   // change of the membership aborts `body` with an exception, which it must let pass. Every block
-  // whose updates were not yet safe from a node's failure is then repeated, possibly by another
+  // whose updates could still be lost in a node's failure is then repeated, possibly by another
   // worker.
   //
   // To save time, an evaluate() or an end of the epoch that directly follows this call does not
@@ -165,8 +170,8 @@ class Run {
   // with the index b = i * P + j stands for the examples that touch partition i of `rows` and
   // partition j of `columns`, and examples[b] says how many there are. The scheduler avoids running
   // two blocks of the same partition at once, so that workers do not update the same parameters.
-  // `rows` should be the larger table, because under the scheme "rotate" its partitions stay in
-  // place while those of `columns` move between the nodes.
+  // `rows` should be the larger table, because under the scheme "rotate" (as in DSGD) its
+  // partitions stay in place while those of `columns` move between the nodes.
   BlockPlan grid(const Table& rows, const Table& columns, std::span<const uint32_t> examples) const;
   // Inside a block: adds `value` to the loop's sum number `which`, for example to the loss. After
   // the loop, totals()[which] has that sum over the blocks of all workers.
@@ -183,17 +188,20 @@ class Run {
 
   // Other collective operations.
 
+  // Evaluates the model, with the work divided among the workers (see Evaluation in block.h).
   std::vector<Metric> evaluate(const Evaluation& evaluation);
   // The sum over the workers that are members of the job at that time.
   double sum(double value);
   std::vector<double> sum(std::vector<double> values);
   void barrier();
-  // The number of rows of a table. A sparse table has those that were used so far.
+  // The number of rows of a table. For a sparse table, in which any 64-bit number is a key, this
+  // counts the rows that were used so far.
   uint64_t count_rows(const Table& table);
-  // Gives the key of each row to one worker, for a sparse table to one on the node that owns the
-  // row. The workers can then pull their rows in batches, for example to export a large table. A
-  // process that is catching up with the job gets no keys, and those of a worker that fails are
-  // not given to another. The saved model has all rows, whatever fails.
+  // Divides the keys of all rows among the workers, and returns this worker's share. In a sparse
+  // table, a key goes to a worker on the node that owns (stores) the row. The workers can then pull
+  // their rows in batches, for example to export a large table. A process that is catching up with
+  // the job gets no keys, and the keys of a worker that fails are not given to another. The saved
+  // model has all rows, whatever fails.
   std::vector<int64_t> owned_keys(const Table& table);
   // One worker runs `action` while the others wait. If its node fails, another worker repeats it.
   void once(const std::function<void()>& action);
@@ -213,8 +221,8 @@ class Run {
   // Reporting.
 
   // Adds metrics to the record of the current epoch; the name "loss" sets its training loss. All
-  // workers must log the same. After the last epoch this adds to the summary's result, and in a
-  // program without epochs() each call makes a record of its own.
+  // workers must log the same. After the last epoch this adds to the result in summary.json, and in
+  // a program without epochs() each call makes a record of its own.
   void log(const std::vector<Metric>& metrics);
   // The records so far, with that of the current epoch at the end.
   std::span<const EpochRecord> history() const;
@@ -225,7 +233,7 @@ class Run {
   // nodes fail, leave or join.
   int workers() const;
   // This worker's number in the job, from 0. A process that replaces a failed one takes over the
-  // numbers of that one's workers.
+  // numbers of the failed workers.
   int id() const;
   // What workers() was at the very first start of the job. The two differ only in a run that
   // resumes from a checkpoint with another number of workers: a job that began with 8 and resumes
@@ -254,13 +262,14 @@ Run join(const Config& config = {});
 // has returned.
 struct Preparation {
   std::string resumed_from;             // the folder of the checkpoint; empty: none, or not known
-  std::shared_ptr<FileExchange> files;  // with the other nodes; nullptr: there are none
+  std::shared_ptr<FileExchange> files;  // copies files between nodes; null for one node
   std::shared_ptr<EventStream> events;
   bool first_node = true;       // node 0 at the start of the job
   bool on_one_machine = false;  // the job has several nodes, and all of them run on this machine
   uint64_t memory_bytes = 0;    // that this node may use
 };
 
+// A training program in two phases, for run() and simulate().
 struct Program {
   // Optional: runs once in each process before its workers start, for example to read the data. If
   // the job ends meanwhile nobody waits for it, so it must own everything that it uses.

@@ -1,22 +1,22 @@
 // Tables: the shared parameters of a job, as rows of floats that every worker can read and add to.
 //
 // Where a row is stored, and how old a value that a worker reads may be, is decided by the job's
-// scheme (Config::scheme). A program is the same under all of them:
+// synchronisation scheme (Config::scheme). A program is the same under all of them:
 //
 //   Table items = run.table("items", {.rows = 1000, .dim = 64, .init = normal(0.1)});
 //   Pulled rows = items.pull(keys);    // copies of the rows
 //   items.push(keys, deltas);          // adds to the rows
 //
 // A table without `rows` is *sparse*: any 64-bit number is a key, and a row takes memory only once
-// it is used. A table with an optimizer takes gradients, which the owner of each row applies:
+// it is used. A table with an optimizer takes gradients, which the node that owns each row applies:
 //
 //   Table users = run.table("users", {.dim = 64, .init = normal(0.1), .optimizer = adagrad(0.05)});
 //   users.push(ids, gradients);
 //
 // This is the copying level of the API: the program works on copies of rows. Its calls are never
-// aborted. When a node fails, leaves or joins, they wait for the new membership and then continue.
-// The alternative is the zero-copy level, Run::for_each_block(), which gives pointers to the
-// engine's own rows.
+// aborted. When a node fails, leaves or joins, they wait until the job has agreed on the new set of
+// nodes, and then continue. The alternative is the zero-copy level, Run::for_each_block(), which
+// gives pointers to the engine's own rows.
 #pragma once
 
 #include <concepts>
@@ -48,8 +48,8 @@ Init normal(double deviation);
 // All rows, one after the other. Every worker must give the same values.
 Init values(std::vector<float> row_after_row);
 
-// Sparse tables and tables with an optimizer need a scheme that keeps rows in tables, such as the
-// default ones, and cannot have partitions.
+// Sparse tables and tables with an optimizer need a scheme that shares single rows, as the default
+// ones do, and not one that averages replicas of the model. They cannot have partitions.
 struct TableShape {
   // The keys are 0 to rows - 1. With 0 the table is sparse, and any 64-bit number is a key.
   uint64_t rows = 0;
@@ -63,14 +63,14 @@ struct TableShape {
   // start as zeros and are part of checkpoints, but schemes that average replicas do not average
   // them.
   uint64_t state_dim = 0;
-  // The number of partitions, for a grid of blocks (Run::grid); 0: no grid. Row r belongs to
-  // partition r % partitions, and has the index r / partitions in it. Under the scheme "rotate"
-  // whole partitions move between nodes.
+  // The number of partitions, for training data that are cut into a grid of blocks (Run::grid), or
+  // 0 if there is no grid. Row r has the index r / partitions in the partition with the number r %
+  // partitions. Under the scheme "rotate" whole partitions move between nodes.
   uint32_t partitions = 0;
   // Makes every push count exactly once, as tables of counts need. When a node fails in the middle
-  // of a block, some of its pushes may have arrived, and the block is repeated. An exact table
-  // skips the pushes that it already has. This requires that a block pushes the same keys in the
-  // same order each time, and costs two floats in each row for each worker of the job.
+  // of a block (a unit of work), some of its pushes may have arrived, and the block is repeated. An
+  // exact table skips the pushes that it already has. This requires that a block pushes the same
+  // keys in the same order each time, and costs two floats in each row for each worker of the job.
   bool exact = false;
 };
 
@@ -137,8 +137,8 @@ class Table {
   // Run::state(), it is restored in a process that resumes or replaces another.
   void set_learning_rate(double rate) const;
   // Returns rows that may be changed in place. The changes are pushed by the next Run::step() or
-  // collective operation at the latest. Exact tables and tables with an optimizer do not allow
-  // this.
+  // collective operation (see run.h) at the latest. Exact tables and tables with an optimizer do
+  // not allow this.
   Edited edit(const Keys& keys) const;
   // A hint that this worker will pull these rows after so many steps. Returns at once.
   void prefetch(const Keys& keys, uint32_t steps = 1) const;

@@ -50,7 +50,8 @@ class WrittenSettings {
 // Throws Error, which suggests the most similar of the `known` keys.
 [[noreturn]] void refuse_unknown_key(const WrittenSetting& entry,
                                      std::span<const std::string_view> known);
-// Throws Error for an entry that has no effect. `condition` is the result of Settings::unmet().
+// Throws Error for an entry that has no effect. `condition` says what the entry would need in order
+// to have one, and is the result of Settings::unmet().
 [[noreturn]] void refuse_without_effect(const WrittenSetting& entry, const std::string& condition);
 
 }  // namespace hemiola

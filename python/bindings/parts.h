@@ -1,4 +1,5 @@
-// The parts of the module hemiola._core. python/hemiola/_core.pyi says what they offer.
+// The parts of the Python extension module hemiola._core. Each bind function adds one of them.
+// python/hemiola/_core.pyi says what they offer.
 #pragma once
 
 #include <nanobind/nanobind.h>
@@ -15,17 +16,18 @@ namespace hemiola {
 
 namespace nb = nanobind;
 
-// Names in files need not be UTF-8: Python keeps other bytes as it does in names of files.
+// Converts text to a Python string. Names in data files need not be UTF-8, so invalid bytes are
+// kept with "surrogateescape", as Python does for file names.
 inline nb::object python_text(std::string_view text) {
   return nb::steal(PyUnicode_DecodeUTF8(text.data(), std::ssize(text), "surrogateescape"));
 }
 
-void bind_arrow(nb::module_& m);
-void bind_lines(nb::module_& m);
-void bind_models(nb::module_& m);
-void bind_train(nb::module_& m);
-void bind_launch(nb::module_& m);
-void bind_run(nb::module_& m);
-void bind_saved_tables(nb::module_& m);
+void bind_arrow(nb::module_& m);   // reading data through Apache Arrow's C interface
+void bind_lines(nb::module_& m);   // converting Python values to input data
+void bind_models(nb::module_& m);  // saved models and their predictions
+void bind_train(nb::module_& m);   // training a built-in model in Python's process
+void bind_launch(nb::module_& m);  // messages between a node and the process that supervises it
+void bind_run(nb::module_& m);     // hemiola::Run (worker.h)
+void bind_saved_tables(nb::module_& m);  // reading the tables of a saved model
 
 }  // namespace hemiola

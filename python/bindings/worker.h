@@ -1,12 +1,14 @@
-// hemiola::Run for Python. python/hemiola/_run.py builds the public class on it.
+// Wraps hemiola::Run, a worker's handle on a training job (hemiola/run.h), for Python.
+// python/hemiola/_run.py builds the public class on it.
 //
 // Every call of the engine releases the GIL, because it may wait for other nodes, and the functions
 // that the engine calls back take it again. A Python exception in such a function crosses the
 // engine as a plain C++ exception, which the engine may handle like any other. The original is kept
 // here, and is raised when the call returns.
 //
-// Python decides when its objects die, but the engine's loops must end before its Run. So this
-// class owns all of them, and Python refers to a loop by a number.
+// Python decides when its objects die, but the engine's loops (such as Run::epochs() and
+// Run::blocks()) must end before its Run. So this class owns all of them, and Python refers to a
+// loop by a number.
 #pragma once
 
 #include <cstdint>
@@ -29,7 +31,8 @@ namespace hemiola {
 // The inverse of to_string(); job_failed for any other name.
 ErrorCode error_code_named(std::string_view name);
 
-// The memory of a contiguous Python object, such as a NumPy array. Its lifetime needs the GIL.
+// The memory of a contiguous Python object, such as a NumPy array. Constructing and destroying it
+// needs the GIL.
 class PythonBuffer {
  public:
   explicit PythonBuffer(nb::handle object, int flags = PyBUF_FORMAT) {
@@ -126,19 +129,23 @@ class PythonWorker {
       return loops_opened_;
     });
   }
+  // The next value of an open loop, or nothing at its end.
   std::optional<uint64_t> next(uint64_t loop);
-  // Never throws for a failed callback, because Python ignores exceptions when it closes a
-  // generator. The next call does.
+  // Closes a loop. It never throws for a failed callback, because Python ignores exceptions when it
+  // closes a generator. The next call of the engine raises that exception instead.
   void leave(uint64_t loop);
 
+  // Run::state() and Run::once() with Python functions.
   void state(const std::string& name, nb::object save, nb::object load);
   void once(nb::handle function);
-  // The functions of `model` are made from the three objects; `hash` may be None.
+  // Run::exact_steps(). The functions of `model` are made from the three objects; `hash` may be
+  // None.
   void declare_exact_steps(ExactModel model, nb::object save, nb::object load, nb::object hash);
   ExactSteps& exact();
   // REQUIRES: a call is in progress.
   std::vector<Table>& tables() { return joined_->tables; }
   std::vector<KeySampler>& samplers() { return joined_->samplers; }
+  // An array that views the engine's memory holds this pointer to keep that memory alive.
   std::shared_ptr<JoinedRun> owner_of_results() const { return joined_; }
 
   // These work after a callback has failed, too.

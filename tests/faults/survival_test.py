@@ -51,7 +51,7 @@ def test_a_run_continues_when_any_node_is_killed_and_takes_it_back(hemiola, sche
 
 
 def test_a_leader_that_is_killed_before_all_have_met_is_started_again_where_they_wait(hemiola):
-    run = hemiola.start("train", hemiola.job, *SHORT, "--nodes=4", "sync.scheme=async")
+    run = hemiola.start("train", hemiola.job, *SHORT, "--nodes=4", "sync.scheme=async", EVENTS)
     try:
         wait_until(lambda: len(nodes_of(run.pid)) >= 1)
         os.kill(nodes_of(run.pid)[0], signal.SIGKILL)

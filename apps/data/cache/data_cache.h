@@ -6,6 +6,8 @@
 //   const uint64_t digest = read_cached(options, cache_source_of_files({path}), run, split,
 //                                       [&](RatingsSplit& into, const Runner& r) { parse(...); });
 //
+// `run` supplies threads (files/lines.h), and the returned *digest* is a hash of the parsed data.
+//
 // A cache is rebuilt if the source files or the settings change, or if it is damaged. It is built
 // in a temporary folder and published by a rename, so no run sees an incomplete cache.
 #pragma once
@@ -24,9 +26,9 @@
 namespace hemiola {
 
 // A visitor for the fields of a data set. A set lists them in a method `void fields(DataFields&
-// f)`, as in `f("user", user), f("names", names)`. An array that is listed with f.in_parts("user",
-// user) is not verified when it is mapped, if it is large. Its readers must instead call check() on
-// each range before they read it.
+// f)`, as in `f("user", user), f("names", names)`. Checksums are normally verified when a cache is
+// mapped, but not those of a large array that is listed with f.in_parts("user", user). Its readers
+// must instead call check() on each range before they read it.
 class DataFields {
  public:
   virtual ~DataFields() = default;
@@ -111,7 +113,7 @@ CacheSource cache_source_of_set(const std::string& name, uint64_t digest, uint64
 // A hash of the parsed data. It is the same for equal data, whether or not they are cached.
 uint64_t digest_of(const VisitFields& fields, const Runner& run);
 
-// A cache is a folder with one file for each array, and these two.
+// A cache is a folder with one file for each array, a manifest, and the checksums of its pages.
 inline constexpr const char* kCacheManifest = "manifest.json";
 inline constexpr const char* kCachePageSums = "page-sums";
 

@@ -11,7 +11,8 @@
 //   load({.peers = &remote});  // calls read_cached()
 //   remote.finish_loading();
 //
-// Thread safety: one thread loads the data while the exchange's thread serves peers.
+// Thread safety: one thread loads the data while the thread of the FileExchange, which transfers
+// files between nodes, serves peers.
 #pragma once
 
 #include <atomic>
@@ -53,6 +54,7 @@ class RemoteCache final : public CachePeers {
   };
 
   Offered offered();
+  // The local path of a file that a peer requests; empty if the peer has to wait.
   std::string locate(const std::string& name);
   void download(const std::string& folder, uint64_t digest, const Runner& run,
                 const VisitFields& visit);

@@ -9,6 +9,7 @@
 
 namespace hemiola {
 
+// The first lines of a file, each split into its columns.
 using Records = std::vector<std::vector<std::string>>;
 
 // Whether the value is a Unix time between 1980 and 2100, in seconds or milliseconds.
@@ -16,17 +17,17 @@ bool is_unix_time(double value);
 
 class DetectedColumn {
  public:
-  // `records` must outlive this object.
+  // Examines the column with the index `place`. `records` must outlive this object.
   DetectedColumn(const Records& records, size_t place);
 
   // The following hold if at least 90 % of the lines have such a value, so a few may be malformed.
   bool are_numbers() const { return most(numbers_); }
   // Short values that are not fractional numbers.
   bool are_ids() const { return most(ids_); }
-  // `12.3%`, `$18.57`, `1,234`
+  // Formatted numbers such as `12.3%`, `$18.57` and `1,234`.
   bool are_amounts() const { return most(amounts_); }
   bool are_dates() const { return most(dates_); }
-  // Such dates with a time of day.
+  // Dates with a time of day.
   bool are_moments() const { return most(moments_); }
   // Seconds since 1970, or thousandths of them.
   bool are_unix_times() const { return most(unix_times_); }

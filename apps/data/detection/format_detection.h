@@ -1,5 +1,5 @@
 // Infers what a data file contains from its first lines, so that a user can train on a file without
-// writing a job. The file's name is not used.
+// writing a job file. The file's name is not used.
 #pragma once
 
 #include <cstdint>
@@ -11,6 +11,7 @@
 namespace hemiola {
 
 struct DetectedFormat {
+  // `clicks` are pairs of user and item; `table` is a CSV file or similar with a label.
   enum class Holds : uint8_t { ratings, clicks, triples, libsvm, text, table, unknown };
 
   Holds holds = Holds::unknown;
@@ -21,11 +22,12 @@ struct DetectedFormat {
   // For clicks, which are pairs of user and item without a rating: why the numeric column was not
   // taken for ratings, such as "is always 1".
   std::string no_ratings;
-  std::vector<std::string> first;  // the first line's value for each role; for text, a common word
-  bool two_classes = false;        // for LIBSVM: there are exactly two labels
+  // The first line's value for each role (such as user or item); for text, a common word.
+  std::vector<std::string> first;
+  bool two_classes = false;  // for LIBSVM: there are exactly two labels
 };
 
-// Throws Error when the file cannot be read, or is no text.
+// Detects the format of the file. Throws Error if it cannot be read, or is not text.
 DetectedFormat look_at(const std::string& path);
 
 // Detects the format from the first bytes of a file.
@@ -34,8 +36,8 @@ DetectedFormat detect_text_format(std::string_view head);
 // Whether a column with this name holds times or counts and not ratings.
 bool names_no_ratings(const std::string& name);
 
-// For a file that the user has declared to hold ratings or clicks, possibly in the columns `asked`.
-// `seen` is the result of automatic detection.
+// Finds the columns of a file that the user has declared to hold ratings or clicks. `asked` holds
+// any columns that the user has named. `seen` is the result of automatic detection.
 DetectedFormat detect_ratings_format(const std::string& path, const DetectedFormat& seen,
                                      const ColumnNames& asked, bool clicks);
 

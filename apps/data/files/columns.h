@@ -20,8 +20,8 @@ struct ColumnRole {
   // Conventional column names for it, best first, in lower case and without "id". So `user` also
   // matches User-ID, and `*score` matches any name that ends in "score".
   std::string_view usual;
-  bool number = false;
-  bool needed = true;
+  bool number = false;  // its values are numeric
+  bool needed = true;   // false if a file may lack this column
 };
 
 // A column of a file: its name in the first line, or its number from 1.
@@ -33,6 +33,7 @@ struct ColumnName {
 };
 using ColumnNames = std::map<std::string, ColumnName>;  // by role
 
+// How a file is delimited, and which of its columns holds each role.
 struct Columns {
   static constexpr size_t kNone = SIZE_MAX;
 
@@ -50,9 +51,9 @@ struct Columns {
   std::string expected() const;
 };
 
-// `head` is the beginning of the file, and `path` is used in errors. `like` gives the columns of a
-// related file, such as the training file; they apply if only that file has a header. Throws Error
-// if data.columns names a column that the file does not have.
+// `head` is the beginning of the file, `asked` is the setting data.columns, and `path` is used in
+// errors. `like` gives the columns of a related file, such as the training file; they apply if only
+// that file has a header. Throws Error if data.columns names a column that the file does not have.
 Columns find_columns(std::string_view head, std::span<const ColumnRole> roles,
                      const ColumnNames& asked, const std::string& path,
                      const Columns* like = nullptr);

@@ -2,7 +2,7 @@
 // the results together in order.
 //
 // No thread is started here: the caller supplies a Runner (see below), which spreads the tasks over
-// its workers.
+// its threads.
 #pragma once
 
 #include <cstdint>
@@ -53,7 +53,7 @@ struct PartLines {
   std::optional<LineError> error;  // the error at which parsing stopped
   uint64_t skipped = 0;            // lines that could not be read
   std::optional<LineError> first_skipped;
-  Gaps gaps;  // filled only if SkippedLines::gaps is set
+  Gaps gaps;  // empty lines and comments; filled only if SkippedLines::gaps is set
 
   // Records a malformed line. Returns false if parsing must stop because `skips_bad` is not set.
   bool skip(LineError wrong, bool skips_bad);
@@ -63,7 +63,7 @@ struct PartLines {
 struct SkippedLines {
   uint64_t count = 0;
   std::string first;         // "FILE:17: expected ..."
-  std::optional<Gaps> gaps;  // set it before parsing in order to collect gaps
+  std::optional<Gaps> gaps;  // set it before parsing to record empty lines and comments
 
   void add(const std::string& path, const PartLines& part);
   // For the description of the data: "; skipped 3 lines, first FILE:17: expected ...".
@@ -81,7 +81,7 @@ class TextBuffer {
   std::string_view text() const { return {data_.get(), size_}; }
   char* end() { return data_.get() + size_; }
   size_t size() const { return size_; }
-  void resize(size_t size) { size_ = size; }  // REQUIRES: reserved
+  void resize(size_t size) { size_ = size; }  // REQUIRES: this size was reserved
   void reserve(size_t size);                  // keeps the content
 
  private:
@@ -117,6 +117,7 @@ class Chunks {
   uint64_t added_lines() const { return added_lines_; }
 
  private:
+  // The length of the complete lines, words or records at the beginning of `text`.
   size_t whole(std::string_view text, size_t searched) const;
   size_t read(char* to, size_t bytes);
   void put_back(std::string_view tail);

@@ -33,7 +33,7 @@ class NpyWriter {
   uint64_t bytes_ = 0;
 };
 
-// All that comes before the data.
+// The bytes that precede the data: the magic text, the header and the padding.
 std::string npy_header(uint64_t rows, uint64_t columns);
 
 }  // namespace hemiola

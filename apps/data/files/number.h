@@ -26,7 +26,7 @@ inline uint64_t load_8(const char* at) {
   return v;
 }
 
-// How many of the eight characters are digits, up to the first other one.
+// The number of leading digits among the eight characters that are packed into `v`.
 inline unsigned leading_digits(uint64_t v) {
   constexpr uint64_t kHigh = 0xF0F0F0F0F0F0F0F0;
   constexpr uint64_t kZeros = 0x3030303030303030;
@@ -44,7 +44,8 @@ inline uint32_t value_of(uint64_t v, unsigned n) {
   return static_cast<uint32_t>((low + high) >> 32);
 }
 
-// One digit at a time: near the end of the text, or after more than eight digits.
+// Appends digits to `out` one at a time. It is used near the end of the text, and after the first
+// eight digits.
 inline const char* parse_digits(const char* at, const char* end, uint64_t& out) {
   while (at != end && is_digit(*at)) {
     const auto digit = static_cast<uint64_t>(*at - '0');

@@ -48,6 +48,7 @@ class RecordReader {
   void split(std::string_view line, char separator);
   void split_quoted(std::string_view line);
   std::string_view unquoted(std::string_view inside);
+  // Replaces a decimal comma by a point.
   std::string_view with_point(std::string_view column);
 
   std::string_view text_, record_;

@@ -19,7 +19,7 @@ class MissingFile : public Error {
 
 enum class Packing : uint8_t { none, gzip, zstd, bzip2 };
 
-// `head`: the beginning of the file; four bytes are enough.
+// Detects the compression from `head`, the beginning of the file. Four bytes are enough.
 Packing compression_of(std::string_view head);
 
 // Thread safety: one thread at a time.

@@ -7,7 +7,7 @@
 
 namespace hemiola {
 
-// The calling thread is one of `threads`.
+// Returns a Runner (a parallel for loop) that uses this many threads, including the calling one.
 Runner thread_runner(uint32_t threads);
 
 }  // namespace hemiola

@@ -14,7 +14,7 @@ struct FashionMnist {
   Images train, test;
 };
 
-// The files with the images; their labels are in files beside them.
+// The paths of the image files. The label files are in the same folder.
 std::string fashion_mnist_train();
 std::string fashion_mnist_test();
 

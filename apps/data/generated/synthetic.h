@@ -1,9 +1,10 @@
 // Synthetic data sets, which are pure functions of their settings. Each is drawn from a known
-// ("planted") model, so the best achievable quality is known. It is called the *floor*.
+// ("planted") model, so the best achievable quality is known. The loss of that model on the test
+// set is called the *floor*.
 //
 // Rows are independent; the last ones are the test set. The Runner (files/lines.h), which supplies
-// threads, affects only the speed. Logarithms and exponentials come from the C library, and another
-// one may give other last bits.
+// threads, affects only the speed. Logarithms and exponentials come from the C library, so the last
+// bits may differ with another library.
 #pragma once
 
 #include <cstdint>
@@ -31,7 +32,7 @@ struct SyntheticRatings {
   double item_skew = 0.9;
   double test_share = 0.1;
   uint64_t seed = 1;
-  uint64_t first = 0;  // row that the data begin with; a multiple of 8192
+  uint64_t first = 0;  // index of the first row to generate; a multiple of 8192
 };
 
 struct GeneratedRatings {
@@ -69,7 +70,7 @@ struct SyntheticClicks {
   double bias = -1.83;
   double test_share = 0.1;
   uint64_t seed = 1;
-  uint64_t first = 0;  // row that the data begin with
+  uint64_t first = 0;  // index of the first row to generate
 };
 
 // Least squares for the Lasso: features drawn uniformly, normal values, and label = row . weights +
@@ -84,18 +85,18 @@ struct SyntheticRegression {
   uint64_t seed = 1;
 };
 
-struct GeneratedExamples : SparseSplit {  // both with the same `features`
-  std::vector<float> weights;             // the planted ones
+struct GeneratedExamples : SparseSplit {  // train and test have the same `features`
+  std::vector<float> weights;             // of the planted model
   double floor = 0;  // log-loss, or mean squared error, of the planted model on the test set
 };
 
-// Throw Error that names the invalid setting.
+// These throw Error if a setting is invalid, and name it.
 GeneratedExamples make_logistic(const SyntheticLogistic& settings, const Runner& run = in_order);
 GeneratedExamples make_clicks(const SyntheticClicks& settings, const Runner& run = in_order);
 GeneratedExamples make_regression(const SyntheticRegression& settings,
                                   const Runner& run = in_order);
 
-// [data] of a job; the seed is the job's.
+// These register the fields as settings in a job's [data] section. The seed comes from the job.
 void declare(Settings& s, SyntheticRatings& o);
 void declare(Settings& s, SyntheticLogistic& o);
 void declare(Settings& s, SyntheticClicks& o);

@@ -4,13 +4,13 @@
 // et al., "Convolutional 2D Knowledge Graph Embeddings", AAAI 2018). These are the 18 of WN18
 // (Bordes et al., "Translating Embeddings for Modeling Multi-relational Data", NIPS 2013) without
 // one of each inverse pair such as hypernym and hyponym. As in WN18RR, a symmetric relation
-// (derivationally_related_form, also_see, verb_group) has both directions, and the mirror of a test
-// triple may be in train.
+// (derivationally_related_form, also_see, verb_group) has both directions, so the reverse of a test
+// triple may be in the training set.
 //
 // WN18 chose its 40,943 synsets by texts that are not available. Here the synsets with the most
-// facts are kept, ties by seed, which gives a similar graph. Satellite adjectives are left out,
-// because WN18 has hardly any, and so is similar_to, the relation that leads to them.
-// The files have the format of the manual page wndb(5).
+// triples are kept, and the seed breaks ties, which gives a similar graph. Satellite adjectives are
+// left out, because WN18 has hardly any, and so is similar_to, the relation that leads to them. The
+// files have the format of the manual page wndb(5).
 #pragma once
 
 #include <cstdint>
@@ -33,14 +33,15 @@ struct Wordnet {
   // An entity is named after its first word, its kind (n, v, a, r) and the number of the word's
   // meaning: "dog.n.01". All entities of valid and test occur in train.
   TripleData data;
-  std::vector<std::string> about;  // by entity: "02084071-n TAB dog, domestic dog TAB a member of"
+  // A description of each entity: "02084071-n TAB dog, domestic dog TAB a member of".
+  std::vector<std::string> about;
 };
 
 // Throws Error if the files are missing (it names the package) or not WordNet's.
 Wordnet read_wordnet(const WordnetOptions& options = {});
 
 // Writes train.txt, valid.txt, test.txt and synsets.tsv (a name and its description) into a folder,
-// which is created if missing; each file appears whole. Throws Error.
+// which is created if missing; each file appears atomically. Throws Error.
 void write_wordnet(const std::string& folder, const Wordnet& wordnet);
 
 }  // namespace hemiola

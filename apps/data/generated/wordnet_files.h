@@ -10,13 +10,14 @@
 namespace hemiola {
 
 struct WordnetSynset {
-  char type = 'n';       // n, v, a, s (satellite of an adjective), r
+  char type = 'n';       // n: noun, v: verb, a: adjective, s: satellite adjective, r: adverb
   uint32_t offset = 0;   // in its file; unique together with the file
   uint32_t meaning = 0;  // which meaning of its first word, from 1; 0: the index has none
-  std::string word;      // the first, in lower case
-  std::string words;     // all, for people: "dog, domestic dog"
-  std::string gloss;
+  std::string word;      // its first word, in lower case
+  std::string words;     // all its words, for display: "dog, domestic dog"
+  std::string gloss;     // its definition
 
+  // The type whose file holds this synset.
   char file() const { return type == 's' ? 'a' : type; }
 };
 
@@ -24,14 +25,14 @@ struct WordnetSynset {
 struct WordnetPointer {
   uint32_t from = 0;  // indices in `synsets`
   uint32_t to = 0;
-  std::array<char, 2> symbol{};  // "@" or "@i"
+  std::array<char, 2> symbol{};  // the kind of relation, such as "@" for a hypernym
 
   auto operator<=>(const WordnetPointer&) const = default;
 };
 
 struct WordnetFiles {
   std::vector<WordnetSynset> synsets;    // in the order of the files
-  std::vector<WordnetPointer> pointers;  // the same; may repeat for several words
+  std::vector<WordnetPointer> pointers;  // likewise; may repeat for several words
 };
 
 // Throws Error if a file is missing (with the name of Debian's package) or a line is invalid

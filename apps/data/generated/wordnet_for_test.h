@@ -1,4 +1,4 @@
-// A small WordNet.
+// For tests: writes a tiny database in WordNet's file format into a temporary folder.
 #pragma once
 
 #include <string>
@@ -7,7 +7,8 @@
 
 namespace hemiola::test {
 
-// Synsets: animal, dog (the noun), Rex, to dog, to follow, doggy, waggy.
+// It has these synsets (groups of words with one meaning): animal, dog (the noun), Rex, to dog, to
+// follow, doggy, waggy.
 class SmallWordnet {
  public:
   SmallWordnet() {

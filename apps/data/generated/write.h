@@ -1,4 +1,5 @@
-// Writes data sets as text. ratings.h and libsvm.h read back the same values.
+// Writes ratings and sparse examples as text files, from which the readers in ratings.h and
+// libsvm.h recover the same values.
 #pragma once
 
 #include <string>
@@ -10,7 +11,8 @@
 
 namespace hemiola {
 
-// The file appears atomically on commit(). All methods throw Error if it cannot be written.
+// Writes one file in several batches. The file appears atomically on commit(). All methods throw
+// Error if it cannot be written.
 class TextFile {
  public:
   explicit TextFile(const std::string& path);

@@ -53,16 +53,16 @@ struct TripleData {
 };
 
 struct TripleOptions {
-  ColumnNames columns;  // of "head", "relation" and "tail"
+  ColumnNames columns;  // which columns hold "head", "relation" and "tail"
   // Lines that cannot be read are counted instead of being an error.
   bool skip_bad = false;
 };
 
-// What data.columns may name.
+// The fields to which the setting data.columns can assign a column.
 std::span<const ColumnRole> triple_roles();
 
-// Fills empty sets; an empty path leaves one empty. Throws Error with file and line; a file
-// without any triple is an error.
+// Reads the three files into `into`, which must be empty. A set whose path is empty stays empty.
+// Throws Error with file and line; a file without any triple is an error.
 void read_triples(const std::string& train, const std::string& valid, const std::string& test,
                   const Runner& run, const TripleOptions& options, TripleData& into);
 inline TripleData read_triples(const std::string& train, const std::string& valid,

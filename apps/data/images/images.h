@@ -30,10 +30,10 @@ struct Images {
   }
 };
 
-// Reads a set: an IDX file of images and one of labels, or CIFAR-10 batches; the first bytes tell
-// which. `images` names one file, or several with commas. `labels` is only for IDX; if it is empty,
-// the file with the usual name is used (labels-idx1 for images-idx3). Throws Error that names
-// the file and the problem.
+// Reads either an IDX file (the format of MNIST) of images and one of labels, or CIFAR-10 batches.
+// The format is detected from the first bytes. `images` is a comma-separated list of files.
+// `labels` is only for IDX; if it is empty, the file with the usual name is used (labels-idx1 for
+// images-idx3). Throws Error that names the file and the problem.
 Images read_images(const std::string& images, const std::string& labels);
 // Lists the files that read_images() would read, whether or not they exist.
 std::vector<std::string> files_of_images(const std::string& images, const std::string& labels);
@@ -46,7 +46,7 @@ Images read_images_to_score(const std::string& images);
 void check_same_kind(const Images& train, const std::string& train_path, const Images& test,
                      const std::string& test_path);
 
-// Takes about this share of the images out of the training set.
+// Removes about this fraction of the images from the training set, and returns them.
 Images hold_out(Images& train, double share);
 
 // Reads `size` bytes, or fewer at the end.

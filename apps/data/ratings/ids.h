@@ -34,12 +34,13 @@ class IdColumn {
 
  private:
   bool named() const { return names_.size() > 0; }
+  // Converts the integer ids that were stored as they are to entries of `names_`.
   void name_numbers();
   void name_numbers(BigArray<uint32_t>& set, size_t from);
 
   BigArray<uint32_t>* const sets_[2];
   Dictionary& names_;
-  std::vector<uint32_t> row_of_;  // by number, for those that are not too large
+  std::vector<uint32_t> row_of_;  // the row of each integer id that is not too large
 };
 
 // Returns the value of an id that consists of digits without a leading zero and is below 2^32 - 1,

@@ -10,9 +10,10 @@
 
 namespace hemiola {
 
-// For each name in `before` that starts with the prefix `kind` (such as "user "), adds the rest of
-// the name to `names` if it is missing. The added names are mixed into `digest`, because they are
-// now part of the data. Returns how many were added.
+// `before` holds the row names of the earlier model. For each of them that starts with the prefix
+// `kind` (such as "user "), adds the rest of the name to `names` if it is missing. The added names
+// are mixed into `digest`, the hash of the data, because they are now part of the data. Returns how
+// many were added.
 uint32_t keep_names(const Dictionary& before, std::string_view kind, Dictionary& names,
                     uint64_t& digest);
 

@@ -33,10 +33,10 @@ struct Ratings {
   }
 };
 
-// Both sets have the same `users` and `items`, enough for both.
+// A training set and a test set. They have the same `users` and `items`, which cover both.
 struct RatingsSplit {
   Ratings train, test;
-  // The id of each row. Both are empty for generated ratings.
+  // For each user and item number, its id in the file. Both are empty for generated ratings.
   Dictionary user_names, item_names;
   bool heading = false;  // whether the last file that was read has a header
   SkippedLines skipped;
@@ -49,7 +49,7 @@ struct RatingsSplit {
 };
 
 struct RatingsOptions {
-  ColumnNames columns;  // of "user", "item" and "rating"
+  ColumnNames columns;  // which columns hold "user", "item" and "rating"
   // Lines that cannot be read are counted instead of being an error.
   bool skip_bad = false;
   // The column, counted from 1, with the number of each line's cross-validation fold. The lines of
@@ -64,7 +64,7 @@ struct RatingsOptions {
   bool to_score = false;
 };
 
-// What data.columns may name.
+// The fields to which the setting data.columns can assign a column.
 std::span<const ColumnRole> rating_roles();
 
 // Fills an empty split from a training file and an optional test file. Throws Error, naming the

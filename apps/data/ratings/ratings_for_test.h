@@ -1,4 +1,5 @@
-// Ratings with the ids that a file has.
+// For tests: undoes the reader's renumbering of users and items, so that ratings can be compared
+// with the text of their file.
 #pragma once
 
 #include <algorithm>
@@ -9,7 +10,8 @@
 
 namespace hemiola::test {
 
-// Gives rows whose names are numbers these numbers; other names stay as they are.
+// If all user ids in the file are integers, each user gets its id as its number. Otherwise the
+// users stay as they are. The same holds for items.
 inline RatingsSplit as_written(RatingsSplit split) {
   const auto translate = [](Dictionary& names, BigArray<uint32_t>& train,
                             BigArray<uint32_t>& test) {

@@ -15,15 +15,16 @@ namespace hemiola {
 struct RatingsForm {
   Columns columns;
   const RatingsOptions& options;
-  bool test = false;  // lines without a fold are for testing
+  bool test = false;  // it is a test file: lines without a cross-validation fold go to the test set
 };
 
 struct RatingsPart : PartLines {
   RatingsSplit split;          // without `users`, `items` and `skipped`
-  std::vector<int32_t> folds;  // the first kManyFolds distinct folds that occur
+  std::vector<int32_t> folds;  // the first kManyFolds distinct cross-validation folds
 };
 
 inline constexpr size_t kManyFolds = 32;
+// Adds `fold` unless it is already listed or the list has kManyFolds entries.
 void add_fold(std::vector<int32_t>& folds, int32_t fold);
 
 IdColumn users_of(RatingsSplit& split);

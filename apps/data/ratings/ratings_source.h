@@ -13,6 +13,7 @@
 
 namespace hemiola {
 
+// The settings for reading a file, and those for generating ratings (`made`).
 struct RatingsSource {
   RatingsOptions file;
   SyntheticRatings made{.users = 6'000, .items = 4'000};
@@ -29,9 +30,9 @@ struct SourcedRatings {
   std::string description;   // "900 k ratings to train on, 100 k to test; 6000 users, 4000 items"
   std::string evaluated_on;  // "100 k held-out ratings"
   bool held_out = false;     // the test set was split off the training data
-  uint64_t digest = 0;
-  // "kept_users" and "kept_items" count the final rows that only an earlier model had
-  // (keep_names.h).
+  uint64_t digest = 0;       // a hash of the data
+  // When training continues from an earlier model, "kept_users" and "kept_items" count the rows
+  // that only that model had (keep_names.h).
   std::map<std::string, double> facts;
 };
 

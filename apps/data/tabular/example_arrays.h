@@ -1,9 +1,11 @@
 // Examples given as arrays, either in a program's memory or in a safetensors file. This avoids
 // formatting and parsing text, and allows a weight per example.
 //
-//   length  U32, by example: its entries       index  U32, by entry: from 0, rising in an example
-//   label   F32, by example                    value  F32, by entry; without it all are 1
-//   weight  F32, by example; without it all are 1
+//   length  U32, one per example: its number of entries (pairs of feature and value)
+//   label   F32, one per example
+//   weight  F32, one per example; if it is absent, all weights are 1
+//   index   U32, one per entry: the feature, from 0 and ascending within an example
+//   value   F32, one per entry; if it is absent, all values are 1
 //
 // Without `length` and `index`, `value` is a dense matrix with a row for each example.
 #pragma once

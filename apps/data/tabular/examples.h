@@ -13,8 +13,8 @@ namespace hemiola {
 // Describes a file's labels and, for a table such as a CSV file, its columns. It is saved with the
 // model as text, so that other files can later be read in the same way.
 struct ExamplesForm {
-  std::vector<std::string> columns;  // of a table, in order: TableColumn::form()
-  std::string label;                 // the name of its column
+  std::vector<std::string> columns;  // TableColumn::form() of each column of a table
+  std::string label;                 // the name of the label's column
   std::string negative, positive;    // the two classes; empty if labels are numeric
 
   std::string text() const;
@@ -23,11 +23,11 @@ struct ExamplesForm {
   float class_of(std::string_view label) const;
 };
 
-struct NamedExamples : SparseSplit {  // both with the same `features`
+struct NamedExamples : SparseSplit {  // train and test have the same `features`
   Dictionary names;                   // by feature; empty if features are only numbered
   // For numeric labels: the mean that was subtracted from them, and their spread around it.
   double mean = 0, spread = 1;
-  std::string about;  // for the description: "; the label is click, 1 against 0"
+  std::string about;  // shown to the user: "; the label is click, 1 against 0"
   std::string form;   // ExamplesForm::text()
 
   template <class Fields>  // DataFields (data/cache/data_cache.h)
@@ -46,8 +46,9 @@ void centre_labels(NamedExamples& examples);
 void keep_features(const std::vector<bool>& kept, NamedExamples& examples);
 
 // Feature indices may be as large as 200,000,000, but only those that occur in the training set
-// need a row. If they are far fewer than the largest index, this renumbers them in order, removes
-// the others from the test set, and keeps the original indices as names. Otherwise it does nothing.
+// need a row in the model. If they are far fewer than the largest index, this renumbers them in
+// order, removes the others from the test set, and keeps the original indices as names. Otherwise
+// it does nothing.
 void name_sparse_features(NamedExamples& examples, uint32_t first_index);
 
 }  // namespace hemiola

@@ -16,6 +16,7 @@
 
 namespace hemiola {
 
+// A matrix in compressed sparse row (CSR) form, with one row and one label per example.
 struct SparseExamples {
   BigArray<uint64_t> offset{0};  // row r has entries offset[r] .. offset[r + 1] - 1
   BigArray<uint32_t> index;      // from 0, ascending within a row
@@ -48,6 +49,7 @@ struct SparseExamples {
   }
 };
 
+// A training set and a test set.
 struct SparseSplit {
   SparseExamples train, test;
   SkippedLines skipped;
@@ -80,11 +82,12 @@ struct LibsvmOptions {
   double hold_out = 0;
   // Lines that cannot be read are counted instead of being an error.
   bool skip_bad = false;
-  // Set for a file to be scored, so that LibsvmFile::skipped records its gaps.
+  // Set for a file to be scored, so that LibsvmFile::skipped records where the file has empty lines
+  // and comments.
   bool to_score = false;
 };
 
-// data.first_index.
+// Registers the setting data.first_index.
 void declare(Settings& s, LibsvmOptions& o);
 
 struct LibsvmFile {
@@ -93,9 +96,9 @@ struct LibsvmFile {
   SkippedLines skipped;
 };
 
-// Fills an empty split from a file to train on, and one to test on; `test` may be empty. Throws
-// Error with file and line; also if a file has no example. Returns the classes, if
-// options.classify.
+// Fills an empty split from a training file and an optional test file. Returns the classes if
+// options.classify is set. Throws Error, naming the file and line, for malformed input or a file
+// without examples.
 std::optional<Classes> read_libsvm(const std::string& train, const std::string& test,
                                    const LibsvmOptions& options, const Runner& run,
                                    SparseSplit& into);

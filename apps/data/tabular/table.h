@@ -12,7 +12,7 @@
 namespace hemiola {
 
 struct TableFileOptions {
-  ColumnNames columns;  // of "label"
+  ColumnNames columns;  // the setting data.columns, which may name the label's column
   // Lines that cannot be read are counted instead of being an error.
   bool skip_bad = false;
   TableUse use = TableUse::linear;
@@ -38,9 +38,10 @@ std::vector<std::string> read_table(const std::string& train, const std::string&
                                     NamedExamples& into);
 
 // Reads a file to be scored into `into.test`. On entry, `into` holds the model's feature names and
-// the form of its training table. Named columns may be in a different order, and a missing label
-// becomes NaN. `into.about` reports how many words the model does not know. Pass `classes` for a
-// neural network and `use` for other models. Returns whether the file has a header.
+// the description of its training table's columns (ExamplesForm). Named columns may be in a
+// different order, and a missing label becomes NaN. `into.about` reports how many words the model
+// does not know. Pass `classes` for a neural network and `use` for other models. Returns whether
+// the file has a header.
 bool read_table_to_score(const std::string& path, const Runner& run, NamedExamples& into,
                          const std::vector<std::string>& classes = {},
                          TableUse use = TableUse::linear);

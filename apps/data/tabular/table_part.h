@@ -11,6 +11,7 @@
 
 namespace hemiola {
 
+// Stands for a missing value.
 constexpr float kNoNumber = std::numeric_limits<float>::quiet_NaN();
 
 // How all lines of a file are read.
@@ -22,15 +23,16 @@ struct TableForm {
   const Dictionary& names;      // of the features so far
 };
 
+// The examples of one chunk. A "word" is a categorical value or a word of a text column.
 struct TablePart : PartLines {
-  std::vector<uint32_t> index;  // the features of all rows, in no order; kNone: none
+  std::vector<uint32_t> index;  // the features of all rows, unsorted; kNone for no feature
   std::vector<float> value;     // of these features
   std::vector<size_t> end;      // by row: where its features end
-  std::vector<float> label;     // classes: numbers of `classes`
+  std::vector<float> label;     // by row; for a class, its id in `classes`
   Dictionary words, classes;
   // Positions in `index` that hold an id of `words`, because the word has no feature yet.
   std::vector<size_t> new_at;
-  std::vector<uint64_t> class_lines;  // where each class occurs first, from 1
+  std::vector<uint64_t> class_lines;  // the line, from 1, where each class first occurs
   std::vector<uint64_t> content;      // a hash of each example, if some are held out
 
   void clear() {

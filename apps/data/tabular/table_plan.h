@@ -26,7 +26,7 @@ namespace hemiola {
 
 // The kind of model that the table is encoded for. A neural network (`net`) distinguishes up to
 // kMaxClasses classes, and a linear model two. `plain` is a linear model with a single weight per
-// numeric column, without knots or codes.
+// numeric column, which uses no knots and never treats a number as a category.
 enum class TableUse : uint8_t { linear, net, plain };
 constexpr size_t kMaxClasses = 256;
 
@@ -73,7 +73,7 @@ struct TablePlan {
   // The names of the columns that are not used, for messages: "id, name".
   std::string left_out;
 
-  // Says for people what is predicted from what, such as "price from the other 8 columns".
+  // Tells the user what is predicted from what, such as "price from the other 8 columns".
   std::string text() const;
 };
 
@@ -85,7 +85,8 @@ constexpr const char* kIgnored = "ignore";
 // This many bytes at the beginning of a file are examined.
 constexpr size_t kTableHead = 8 << 20;
 
-// `head` holds the first lines of the file. Throws Error if no column can be the label.
+// `head` holds the first lines of the file, and `asked` is the setting data.columns. Throws Error
+// if no column can be the label.
 TablePlan plan_table(std::string_view head, const ColumnNames& asked, const std::string& path,
                      TableUse use = TableUse::linear);
 TablePlan plan_table(const std::string& path, const ColumnNames& asked, TableUse use);

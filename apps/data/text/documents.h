@@ -1,7 +1,7 @@
 // Reads documents as bags of words. The format is detected from the first lines of a file:
 //
-//   docword  UCI's: three lines with the numbers of documents, words and further lines; then
-//            `document word count`, from 1, in order of documents
+//   docword  the UCI format: three lines that count the documents, words and entries; then
+//            lines `document word count`, with ids from 1, sorted by document
 //   libsvm   one document per line: `label word:count word:count`; the label may be missing
 //   text     one document per line; its words are lower-cased and lose their punctuation
 #pragma once
@@ -18,10 +18,10 @@ namespace hemiola {
 
 // A token is one occurrence of a word.
 struct Documents {
-  static constexpr uint32_t kLongest = 1 << 22;  // tokens of a document
+  static constexpr uint32_t kLongest = 1 << 22;  // the most tokens that a document may have
 
-  BigArray<uint32_t> tokens;       // numbers of words, from 0, in the order of the file
-  BigArray<uint64_t> begin = {0};  // by document; the last is the end
+  BigArray<uint32_t> tokens;       // word ids, from 0, in the order of the file
+  BigArray<uint64_t> begin = {0};  // each document's offset in `tokens`, then the end
 
   size_t size() const { return begin.size() - 1; }
   std::span<const uint32_t> operator[](size_t d) const {
@@ -43,7 +43,8 @@ struct Vocabulary {
 
 struct DocumentOptions {
   std::string vocab;  // a file with a word on each line
-  // For text without such a file.
+  // For text without such a file: drop words rarer than `min_count`, and the `drop_common` most
+  // frequent words.
   uint32_t min_count = 5;
   uint32_t drop_common = 0;
 };
@@ -59,12 +60,12 @@ struct DocumentSet {
   }
 };
 
-// Fills the empty set from data.train, and data.test or what is held out. Throws Error with
-// file and line.
+// Fills the empty set from the files data.train and data.test. Without a test file, a part of the
+// training documents is held out. Throws Error with file and line.
 void read_documents(const DataOptions& data, const DocumentOptions& options, const Runner& run,
                     DocumentSet& set);
 
-// All documents of a file, also empty ones, without the words that are not in the vocabulary.
+// Reads all documents of a file, including empty ones. Words outside the vocabulary are dropped.
 Documents read_documents(const std::string& path, const Vocabulary& vocabulary, const Runner& run);
 
 }  // namespace hemiola

@@ -18,8 +18,8 @@ namespace hemiola {
 
 // A tokenised text, which takes 4 bytes per word.
 struct Corpus {
-  BigArray<uint32_t> tokens;         // numbers of words
-  BigArray<uint64_t> sentence_ends;  // places in `tokens`, ascending; the last is the end
+  BigArray<uint32_t> tokens;         // word ids
+  BigArray<uint64_t> sentence_ends;  // offsets in `tokens`, ascending; the last is the end
   Dictionary words;           // most frequent first; equally frequent ones in order of appearance
   BigArray<uint64_t> counts;  // by word
   uint64_t words_read = 0;    // including dropped ones
@@ -44,7 +44,7 @@ enum class Spelling : uint8_t {
 
 struct TextOptions {
   uint64_t min_count = 5;  // drops words that occur less often in all files together
-  double hold_out = 0;     // about this share of the sentences
+  double hold_out = 0;     // the approximate fraction of sentences kept for evaluation
   Spelling spelling = Spelling::as_is;
 };
 
@@ -56,7 +56,8 @@ void add_sentence(std::string_view words, Corpus& corpus);
 void read_text(std::span<const std::string> paths, const TextOptions& options, const Runner& run,
                Corpus& corpus);
 
-// Parses one chunk, for callers that read chunks themselves. Numbers refer to the part's own words.
+// The result of parse_text() for one chunk of a file, for callers that split the file themselves.
+// Its tokens are ids in its own `words`.
 struct TextPart : PartLines {
   Dictionary words;
   std::vector<uint32_t> tokens;

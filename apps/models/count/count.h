@@ -1,6 +1,6 @@
 // A test model that only counts its examples. The right result is known, so it shows whether a
-// cluster loses updates. Each example adds 1 to a row of its own, and to one of kHot rows that all
-// workers contend for.
+// cluster loses updates. Each example adds 1 to a row of its own in the table kOwn, and 1 to one of
+// the kHot rows of the table kShared, which all workers contend for.
 //
 // Floats are exact for whole numbers up to 2^24. If a node fails within a block (a part of the
 // examples that a worker takes at once), the block is repeated and part of it is counted twice, but

@@ -10,7 +10,7 @@
 
 namespace hemiola {
 
-// Image after image, row after row; the channels of a pixel are together.
+// Labelled images. Pixels are stored in the order image, row, column, channel (NHWC).
 struct DenseImages {
   std::span<const uint8_t> pixels;
   std::span<const uint8_t> labels;
@@ -38,6 +38,7 @@ class DenseBatches final : public DenseExamples {
                const DenseAugmentation& change = {});
 
  private:
+  // The shift and flip that the augmentation has drawn for one image.
   struct Moved {
     int32_t right = 0, down = 0;
     bool flip = false;

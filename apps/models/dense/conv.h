@@ -1,5 +1,5 @@
 // A convolution with relu and pooling. It handles one image after the other, so that the data
-// between two products stay in a core's cache.
+// between two matrix products stay in a core's cache.
 #pragma once
 
 #include "models/dense/layer.h"
@@ -17,6 +17,8 @@ class DenseConv : public DenseLayerOp {
   float* gradient() override { return gradient_.data(); }
 
  private:
+  // Packs the filters, rotated by 180 degrees, for computing the gradient of the input. To pack a
+  // matrix is to copy it into the order in which a matrix product reads it (kernels.h).
   void pack_rotated(const RowPlaces& weights);
 
   DenseLayer layer_;

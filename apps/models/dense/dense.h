@@ -1,8 +1,9 @@
 // Neural network classifiers: softmax regression, multilayer perceptrons, and small convolutional
 // nets for images.
 //
-// There is one table for each layer: "conv1", "conv2", ..., "full1", ..., "output". shape.h
-// describes their rows. In each row the optimiser's state follows the values; see dense_state().
+// There is one table (a matrix of parameters) for each layer: "conv1", "conv2", ..., "full1", ...,
+// "output". shape.h describes their rows. In each row the optimiser's state follows the values; see
+// dense_state().
 #pragma once
 
 #include <map>
@@ -31,7 +32,8 @@ struct DenseOptions {
   float dropout = 0;  // share of the outputs of hidden layers that a step leaves out
   uint32_t batch = 64;
   DenseAugmentation change;  // the augmentation of training images
-  uint32_t workers = 1;      // this many blocks can be trained at the same time
+  // A block is a part of the examples that is assigned to one worker.
+  uint32_t workers = 1;  // this many blocks can be trained at the same time
   Parallelism parallelism;
   uint64_t seed = 1;
 
@@ -47,13 +49,13 @@ struct DenseData {
   uint32_t classes = 0;
 };
 
-// The training input of a net, whether it came from images, a table or sparse examples.
+// The training input of a net, whether it came from images, tabular data or sparse examples.
 struct DenseInput {
   std::unique_ptr<const DenseExamples> train, test;
-  DenseImageShape shape;  // of a table: a pixel with many channels
+  DenseImageShape shape;  // tabular data: one pixel with a channel for each feature
   uint32_t classes = 0;
   // How an example is converted into an input. This is saved with the model, because predictions
-  // need it.
+  // need it: `facts` are named numbers, and `known` is free text.
   std::map<std::string, double> facts;
   std::string known;
   std::vector<RowKind> rows;  // of the first table; empty: they do not depend on the data
@@ -70,8 +72,8 @@ class DenseTask : public Task {
   DenseTask(DenseInput input, const DenseOptions& options);
 
   std::vector<TableSpec> tables() const override;
-  // height, width, channels, classes, convolutions; of images mean_C and deviation_C, which
-  // normalise the bytes of channel C.
+  // The numbers that are saved with the model: height, width, channels, classes and convolutions.
+  // For images there are also mean_C and deviation_C, which normalise the bytes of channel C.
   std::map<std::string, double> facts() const override;
   void known(const std::function<void(std::string_view)>& write) const override {
     if (!input_.known.empty()) write(input_.known);

@@ -1,5 +1,5 @@
-// Examples for a net, batch by batch: as they are stored, or shuffled. A batch is a pure function
-// of seed, epoch and position, so any worker can make it.
+// Supplies the examples for a neural net batch by batch, in stored or in shuffled order. A batch is
+// a pure function of seed, epoch and position, so any worker can make it.
 #pragma once
 
 #include <cstdint>
@@ -18,7 +18,7 @@ class DenseExamples {
 
   size_t size() const { return labels_.size(); }
 
-  // Examples first .. first + labels.size() - 1, in stored order.
+  // Writes examples first .. first + labels.size() - 1, in stored order, to `to` and `labels`.
   void fill(size_t first, std::span<uint8_t> labels, const DensePlanes& to) const;
 
   // The same in the epoch's shuffled order, with augmentation.

@@ -14,7 +14,7 @@ class DenseFull : public DenseLayerOp {
   void backward(const RowPlaces& weights, const DensePlanes& in, const DensePlanes& out,
                 float* d_out, float* d_in, size_t n, float scale) override;
   float* gradient() override;
-  // REQUIRES: weights.at is null.
+  // REQUIRES: weights.at is null, which means that the rows are evenly spaced in one array.
   bool backward_in_place(const RowPlaces& weights, const DensePlanes& in, const DensePlanes& out,
                          float* d_out, float* d_in, size_t n, float scale) override;
 

@@ -1,9 +1,10 @@
 // The kernels of neural nets, for each instruction set. DenseKernels::plain is the scalar reference
 // for the tests.
 //
-// In a matrix product the left factor may lie anywhere (DenseCells), and the right one is *packed*,
-// which means copied into the order in which the product reads it. So a convolution multiplies the
-// image itself, without copying its patches. No inline functions here, see kernels/vec_kernels.h.
+// In a matrix product the left factor may be scattered in memory (DenseCells), and the right one is
+// *packed*, which means copied into the order in which the product reads it. So a convolution
+// multiplies the image itself, without copying its patches. No inline functions here, see
+// kernels/vec_kernels.h.
 #pragma once
 
 #include <cstddef>
@@ -13,7 +14,7 @@
 
 namespace hemiola {
 
-// Value (i, j) is base[row[i] + column[j]].
+// A view of a matrix whose value (i, j) is base[row[i] + column[j]].
 struct DenseCells {
   const float* base = nullptr;
   const uint32_t* row = nullptr;
@@ -29,7 +30,7 @@ struct DenseStep {
   Kind kind = Kind::sgd;
   float rate = 0;
   float momentum = 0;
-  float l2 = 0;      // weight decay, added to the gradient; adam: a share of the rate
+  float l2 = 0;      // weight decay, added to the gradient; adam: times the learning rate
   float shrink = 1;  // factor on the gradient
 };
 
@@ -77,7 +78,7 @@ struct DenseKernels {
   // y[i][j] += bias[j] for m rows of n floats; then with relu, negative values become 0.
   void (*add_bias)(float* y, size_t m, size_t n, const float* bias, bool relu);
 
-  // d[i] = 0 where y[i] is 0.
+  // The gradient of relu: sets d[i] = 0 where y[i] is 0.
   void (*mask)(float* d, const float* y, size_t n);
 
   // to[j] += scale * the sum of column j of d, which has m rows of n floats, ld apart.

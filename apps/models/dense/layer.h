@@ -27,9 +27,11 @@ class DensePlanes {
   uint32_t around() const { return around_; }
   // Floats from one row of pixels to the next.
   size_t pitch() const { return (shape_.width + 2 * around_) * size_t{shape_.channels}; }
+  // Floats from one image to the next.
   size_t image() const { return image_; }
   size_t capacity() const { return batch_; }
-  // Where an image begins, with its zeros; and where a row of its pixels begins.
+  // begin() is the start of image i, including its zero padding. row() is the first real pixel in
+  // its row y.
   float* begin(size_t i) const { return values_.data() + i * image_; }
   float* row(size_t i, size_t y) const {
     return begin(i) + (y + around_) * pitch() + size_t{around_} * shape_.channels;
@@ -43,6 +45,7 @@ class DensePlanes {
   Arena<float> values_;
 };
 
+// The computation of one layer. In all methods, `n` is the number of examples in the batch.
 class DenseLayerOp {
  public:
   virtual ~DenseLayerOp() = default;
@@ -57,11 +60,11 @@ class DenseLayerOp {
   virtual void backward(const RowPlaces& weights, const DensePlanes& in, const DensePlanes& out,
                         float* d_out, float* d_in, size_t n, float scale) = 0;
 
-  // In rows of `outputs` floats, like the weights.
+  // The gradient of the weights, in rows of `outputs` floats like the weights themselves.
   virtual float* gradient() = 0;
 
   // Like backward(), but adds the gradient to the weights. Returns false and does nothing if the
-  // layer cannot; full layers can.
+  // layer does not support this. Fully connected layers do.
   virtual bool backward_in_place(const RowPlaces&, const DensePlanes&, const DensePlanes&, float*,
                                  float*, size_t, float) {
     return false;

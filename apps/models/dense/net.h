@@ -42,12 +42,13 @@ class DenseNet {
 
   // After forward() with these examples: outcome(), and the gradients of the mean loss.
   Outcome backward(std::span<const RowPlaces> weights, std::span<const uint8_t> labels);
-  // The same, but layers that can (moved[l] is then true) change their weights by `rate` at once.
-  // REQUIRES: every weights[l].at is null.
+  // The same, but layers that support it apply an SGD step with the learning rate `rate` directly
+  // to their weights, and moved[l] is set for them. REQUIRES: every weights[l].at is null, which
+  // means that the rows of a layer are evenly spaced in one array.
   Outcome backward_in_place(std::span<const RowPlaces> weights, std::span<const uint8_t> labels,
                             float rate, std::vector<bool>& moved);
 
-  // In rows like those of layer l.
+  // The gradient of layer l, laid out in rows like its weights.
   const float* gradient(size_t l) const { return ops_[l]->gradient(); }
   // The L2 norm of the gradient of all layers, after backward().
   float gradient_length() const;

@@ -11,12 +11,12 @@
 
 namespace hemiola {
 
-// Layer l is table l. Thread safety: belongs to one worker.
+// The weights of layer l are the rows of parameter table l. Thread safety: belongs to one worker.
 class DenseRows {
  public:
   DenseRows(const std::vector<DenseLayer>& layers, Parameters& params);
 
-  // Announces that the next steps need all rows.
+  // Tells the engine that the next `steps` steps need all rows, so that it can fetch them early.
   void prefetch(uint32_t steps);
 
   // The rows for one step.
@@ -40,7 +40,7 @@ class DenseRows {
   const std::vector<DenseLayer>& layers_;
   Parameters& params_;
   std::vector<RowPlaces> places_;
-  std::vector<Fetched> fetched_;  // for tables without direct()
+  std::vector<Fetched> fetched_;  // for tables that are not entirely on this node
   bool plain_ = true;
 };
 

@@ -8,10 +8,12 @@
 
 namespace hemiola {
 
-// A line has the class with the highest score, and its probability. `options`: those of the model.
+// For images. Each line of output has the class with the highest score, and its probability.
+// `options` are those that the model was trained with.
 ScoredFile dense_scores(const DenseOptions& options, const ModelReader& model,
                         const ScoreRequest& wanted);
-// The same for a table, or with `libsvm` for sparse examples. The class is called as in training.
+// The same for tabular data, or for sparse examples if `libsvm` is set. Classes have the same names
+// as in the training data.
 ScoredFile dense_table_scores(const DenseOptions& options, const LibsvmOptions* libsvm,
                               const ModelReader& model, const ScoreRequest& wanted);
 

@@ -14,10 +14,10 @@ struct DenseImageShape {
   uint32_t values() const { return height * width * channels; }
 };
 
-// full: each output depends on all inputs. conv: filters over 5 x 5 pixels of an image surrounded
-// by zeros, then relu and 2 x 2 max pooling, which halves height and width (rounded down).
-// Each layer has one table: a row of `outputs` floats for each input, then a row of biases. The
-// inputs of a filter are ordered by row, column and channel of the patch.
+// A `full` layer is fully connected. A `conv` layer applies filters to 5 x 5 pixels of an image
+// surrounded by zeros, then relu and 2 x 2 max pooling, which halves height and width (rounded
+// down). Each layer has one table of parameters: a row of `outputs` floats for each input, then a
+// row of biases. The inputs of a filter are ordered by row, column and channel of the patch.
 struct DenseLayer {
   enum class Kind : uint8_t { full, conv };
   static constexpr uint32_t kSide = 5;
@@ -36,8 +36,9 @@ struct DenseLayer {
   }
 };
 
-// First convolutions with these numbers of filters, then full layers with these numbers of outputs,
-// then the output layer. Throws Error if the image is too small, or a number is 0 or too large.
+// Returns a convolution for each entry of `filters`, then a fully connected layer for each entry of
+// `hidden`, then the output layer. Each entry is its layer's number of filters or outputs. Throws
+// Error if the image is too small, or a number is 0 or too large.
 std::vector<DenseLayer> dense_layers(const DenseImageShape& image,
                                      const std::vector<uint32_t>& filters,
                                      const std::vector<uint32_t>& hidden, uint32_t classes);

@@ -1,5 +1,6 @@
-// Tables of input data, such as CSV files, and sparse examples (LIBSVM's format) as inputs of a
-// net: each feature is one input, with mean 0 and deviation 1 over the training data.
+// Turns tabular data, such as CSV files, and sparse examples (LIBSVM's format) into inputs of a
+// neural net. Each feature is one input, normalised to mean 0 and deviation 1 over the training
+// data.
 #pragma once
 
 #include <string>
@@ -22,7 +23,8 @@ struct DenseTable : NamedExamples {
   }
 };
 
-// Fills an empty set. Throws Error with file and line, and for more inputs than a net can have.
+// Reads the data into `into`, which must be empty. Throws Error with file and line, and for more
+// inputs than a net can have.
 void read_dense_table(const DataOptions& data, const LibsvmOptions& libsvm, const Runner& run,
                       DenseTable& into);
 
@@ -31,18 +33,19 @@ void read_dense_table(const DataOptions& data, const LibsvmOptions& libsvm, cons
 void read_sparse_to_score(const std::string& path, LibsvmOptions libsvm, const Runner& run,
                           const std::vector<std::string>& classes, DenseTable& into);
 
-// What predictions need beside the rows of the net.
+// What predictions need in addition to the weights of the net.
 struct DenseColumns {
   std::vector<std::string> classes;
   std::vector<float> mean, deviation;  // by input
-  std::string form;                    // ExamplesForm::text()
+  std::string form;                    // describes the format of the training data
 
   explicit DenseColumns(const DenseTable& table);
-  // As text() wrote them.
+  // Parses the output of text().
   explicit DenseColumns(const std::string& text);
   std::string text() const;
 };
 
+// Supplies normalised batches of such examples.
 class DenseRecords final : public DenseExamples {
  public:
   // `examples` and `classes` must outlive this. Features that `columns` does not have are ignored.
@@ -57,7 +60,7 @@ class DenseRecords final : public DenseExamples {
   std::vector<float> mean_, scale_, zeros_;  // zeros_: what 0 becomes
 };
 
-// `table` must outlive it.
+// `table` must outlive the result.
 DenseInput input_of(const DenseTable& table);
 
 }  // namespace hemiola

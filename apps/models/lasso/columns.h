@@ -16,14 +16,14 @@ struct FeatureColumns {
   BigArray<float> value;
   BigArray<uint32_t> example;
   BigArray<double> mean, variance;  // by feature; the variance of a constant is exactly 0
-  BigArray<double> with_label;      // covariance
+  BigArray<double> with_label;      // by feature: its covariance with the label
 
   // REQUIRES: this object is empty. Throws Error for 2^32 examples or more.
   void fill(const SparseExamples& rows, const Runner& run = in_order);
 
   uint32_t features() const { return static_cast<uint32_t>(mean.size()); }
 
-  // Calls use(example, value), in order.
+  // Calls use(example, value) for each entry of the feature's column, in order.
   template <class Use>
   void each(uint32_t feature, Use use) const {
     const float* x = value.data() + first_value[feature];
@@ -40,7 +40,9 @@ struct FeatureColumns {
   double centre(uint32_t feature) const { return length(feature) == examples ? mean[feature] : 0; }
   double centred_mean(uint32_t feature) const { return mean[feature] - centre(feature); }
 
-  // The vectors have a number for each example. Results do not depend on the instruction set.
+  // dot() returns the dot product of the feature's column with `with`, and add() adds `times` times
+  // the column to `to`. Both vectors have a number for each example. Results do not depend on the
+  // instruction set.
   double dot(uint32_t feature, std::span<const double> with) const;
   void add(uint32_t feature, double times, std::span<double> to) const;
 

@@ -1,4 +1,4 @@
-// For tests: examples from a formula.
+// For tests: generates regression examples whose labels follow a given formula.
 #pragma once
 
 #include <functional>

@@ -3,8 +3,8 @@
 //
 // There is one table, "weights", with a row for each feature and then one for the bias. Each worker
 // derives the residuals from the weights that it sees, so neither a failure nor a stale read can
-// make the two disagree. A block is a set of features, and is processed in one step. Where other
-// tasks count examples, this one counts features.
+// make the two disagree. A block (the unit of work that a worker is assigned) is a set of features,
+// and is processed in one step. Where other tasks count examples, this one counts features.
 #pragma once
 
 #include "data/tabular/examples.h"
@@ -14,7 +14,7 @@
 namespace hemiola {
 
 struct LassoOptions {
-  double l1 = 0;  // 0: a hundredth of the smallest penalty that leaves no weight
+  double l1 = 0;  // 0: a hundredth of the smallest penalty that makes all weights 0
   double l2 = 0;
   double rate =
       // The share of the exact coordinate step that is taken. 0 means all of it, or less when the

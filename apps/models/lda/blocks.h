@@ -1,6 +1,7 @@
-// Divides a corpus into blocks for LDA. A block is a range of documents with its tokens
-// (occurrences of words) sorted by word, so that it needs the row of a word in only one step.
-// Blocks start at different words, so workers seldom use the same rows at the same time.
+// Divides a corpus into blocks, the units of work that workers are assigned, for the topic model
+// LDA. A block is a range of documents with its tokens (occurrences of words) sorted by word, so
+// that it needs the row of a word in only one step. Blocks start at different words, so workers
+// seldom use the same rows at the same time.
 #pragma once
 
 #include <span>
@@ -28,7 +29,8 @@ struct LdaBlock {
   }
 };
 
-// A step has whole words, and about `batch` tokens. `documents` must outlive the blocks.
+// A step has about `batch` tokens, and the tokens of one word in a block are never split between
+// steps. `documents` must outlive the blocks.
 std::vector<LdaBlock> cut_documents(const Documents& documents, const LdaLayout& layout,
                                     uint32_t workers, uint32_t batch);
 

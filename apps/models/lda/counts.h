@@ -1,4 +1,4 @@
-// One worker's access to the tables of layout.h.
+// One worker's access to the parameter tables of the topic model LDA, which layout.h describes.
 //
 // Between two barriers, only one worker changes the topic of a given token (an occurrence of a
 // word). So however stale a row is, it counts this worker's own tokens correctly, and no count in
@@ -29,20 +29,25 @@ class LdaCounts {
   std::vector<uint16_t> topics(uint64_t begin, uint64_t end);
   void change_topics(uint64_t begin, std::span<const uint16_t> from, std::span<const uint16_t> to);
 
+  // The number of tokens in each topic.
   std::vector<double> totals();
   // Adds to the totals on behalf of the block whose first token is `begin`.
   void add_totals(uint64_t begin, std::span<const float> change);
 
   LdaPriors priors();
+  // The evidence is the statistics from which the Dirichlet priors are learnt (priors.h).
   std::vector<float> evidence();
   void add_evidence(std::span<const float> sums);
   void set_priors(const LdaPriors& priors);  // also clears the evidence
 
   // Hints that these words and the totals will be used `step` steps from now.
   void prefetch(std::span<const uint32_t> words, uint32_t step);
-  // The row of each word, in `words` or in `rare`. The pointers are valid until the next step.
+  // The row of each word, in the table "words" or "rare". The pointers are valid until the next
+  // step.
   std::vector<float*> rows_of(std::span<const uint32_t> words, Access access);
-  // The results are valid until the next call. list() is only for rare words.
+  // counts() returns the number of the word's tokens in each topic. list() returns the topic of
+  // each of its tokens, and is only for rare words, which have no more tokens than there are
+  // topics. The results are valid until the next call.
   std::span<const float> counts(uint32_t word, const float* row);
   std::span<const uint16_t> list(uint32_t word, const float* row);
   // Changes the topics of a rare word's tokens from token `first` on. `from` is empty if they had

@@ -21,8 +21,9 @@ struct LdaMasses {
 struct LdaKernels {
   static const LdaKernels plain, baseline, avx2, avx512;  // kernels/vec.h
 
-  // For a uniform u in [0, 1): each entry by its mass, and n or more by the mass `rest`, or when
-  // rounding leaves a gap. Which u gives which entry depends on the instruction set.
+  // Draws an entry with a probability proportional to its mass, given a uniform u in [0, 1). `rest`
+  // is the mass of choosing none of them. The result is then n or more, as it also is when rounding
+  // leaves a gap. Which u gives which entry depends on the instruction set.
   size_t (*draw)(const LdaMasses& masses, const float* document, float rest, float u) = nullptr;
   // weight = (word + beta) * per_token
   void (*weigh)(float* weight, const float* word, float beta, const float* per_token,

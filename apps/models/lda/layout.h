@@ -1,5 +1,6 @@
-// The tables of LDA. The primary state is the topic of each token (an occurrence of a word), and
-// all counts can be recomputed from it. No table's shape depends on the number of workers.
+// The parameter tables of the topic model LDA (latent Dirichlet allocation). The primary state is
+// the topic of each token (an occurrence of a word), and all counts can be recomputed from it. No
+// table's shape depends on the number of workers.
 //
 //   words   A row for each word, with the number of its tokens in each topic. The rows of rare
 //           words are filled only when the model is saved.
@@ -27,6 +28,7 @@ class TopicDigits {
  public:
   explicit TopicDigits(uint32_t topics);
 
+  // The number of digits in one float.
   uint32_t in_float() const { return in_float_; }
   uint64_t floats(uint64_t digits) const { return (digits + in_float_ - 1) / in_float_; }
   // Reads digits from the first one on. A corrupt float may give any topic, or a number that is too
@@ -45,7 +47,8 @@ class LdaLayout {
   static constexpr uint32_t kMaxTopics = 32'768;
   static constexpr uint32_t kMaxPerWord = 1 << 24;  // tokens
   static constexpr uint32_t kTokenRow = 1024;       // floats
-  // Each row of `totals` counts the blocks that begin within one range of this many tokens.
+  // Each row of `totals` counts the blocks (ranges of documents, blocks.h) that begin within one
+  // range of this many tokens.
   static constexpr uint64_t kTotalled = 1 << 22;
 
   struct Word {
@@ -54,7 +57,7 @@ class LdaLayout {
     uint32_t column = 0;  // in `rare`
   };
 
-  // Throws Error if a word has more tokens than a float counts.
+  // Throws Error if a word has more tokens than a float can count exactly.
   LdaLayout(const Documents& documents, const Dictionary& words, uint32_t topics);
 
   std::vector<TableSpec> tables() const;

@@ -2,10 +2,10 @@
 // shared tables. An example is a *token*, which is one occurrence of a word. layout.h describes the
 // tables, and sampler.h the sampling.
 //
-// A failure may leave any part of a block's updates in the tables, so that the counts no longer
-// match the tokens' topics. But any mixture of old and new topics is a valid state. So whenever
-// training starts or restarts, a hook (work that runs while nobody trains) recomputes all counts
-// from the topics of the tokens.
+// A failure may leave any part of the updates of a block (a range of documents that one worker
+// samples) in the tables, so that the counts no longer match the tokens' topics. But any mixture of
+// old and new topics is a valid state. So whenever training starts or restarts, a hook (work that
+// runs while nobody trains) recomputes all counts from the topics of the tokens.
 #pragma once
 
 #include "data/text/documents.h"
@@ -18,6 +18,7 @@ namespace hemiola {
 struct LdaOptions {
   uint32_t topics = 100;
   float alpha = 0, beta = 0;  // 0: learnt
+  // `batch` is the number of tokens in a step. Rows are prefetched `lookahead` steps ahead.
   uint32_t batch = 131'072;
   uint32_t lookahead = 2;
   uint32_t workers = 1;

@@ -25,6 +25,7 @@ double reciprocals(double x, double n);
 // ratios matter, so it does no harm if a block is missing or counted twice.
 class LdaEvidence {
  public:
+  // The number of floats that sums() returns.
   static uint32_t length(uint32_t topics) { return topics + 3; }
 
   // `priors` must outlive it.

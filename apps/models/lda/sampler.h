@@ -29,6 +29,7 @@ struct LdaToken {
 // Thread safety: belongs to one worker.
 class LdaSampler {
  public:
+  // Which of the two samplers to use; `fastest` chooses automatically.
   enum class Way : uint8_t { fastest, dense, sparse };
 
   // `begin` has the first token of each document in the corpus, and then the end. `topics` has the
@@ -43,7 +44,7 @@ class LdaSampler {
   std::span<const double> totals() const { return totals_; }
   std::span<const float> word() const { return {word_.data(), count_}; }
 
-  // Draws new topics for these tokens of the word. Then the next word must be set.
+  // Draws new topics for these tokens of the word. Call set_word() again before the next call.
   void sample(std::span<const LdaToken> tokens, Way way = Way::fastest);
   // The likelihood of this token of the current word, given all other tokens.
   double likelihood(LdaToken token);
@@ -85,7 +86,7 @@ class LdaSampler {
   std::vector<float> per_token_;  // 1 / (total + words * beta)
   float max_per_token_ = 0;       // none of them is larger
 
-  // The topics of the word. Weights behind the last entry are 0.
+  // The topics of the word. Weights after the last entry are 0.
   uint32_t listed_ = 0;
   std::vector<uint32_t> list_, entry_of_;
   std::vector<float> list_alpha_, list_weight_;

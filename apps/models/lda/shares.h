@@ -30,6 +30,7 @@ class TopicShares {
   // The probability of the word in each topic.
   void probabilities(uint32_t word, float* into) const;
 
+  // Converts the summed results of complete() into the metrics perplexity and log_loss.
   static std::vector<Metric> quality(const LossSum& loss);
 
  private:

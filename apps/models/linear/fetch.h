@@ -1,5 +1,6 @@
-// Fetches the rows for a batch of sparse examples, for tables that are not entirely on this node.
-// Each distinct key is fetched once, and each entry of the batch is mapped to the index of its key.
+// Fetches the weight rows for a batch of sparse examples, for parameter tables that are not
+// entirely on this node. Each distinct key is fetched once, and each entry of the batch is mapped
+// to the index of its key.
 #pragma once
 
 #include <cstdint>
@@ -32,8 +33,8 @@ class LinearFetch {
   void find(const SparseSpans& data, std::span<const uint32_t> examples);
   std::span<const Key> keys() const { return keys_; }
 
-  // Fetches the rows from find(). Pointers and places are valid until the next step, also after
-  // find() for the next batch.
+  // Fetches the rows from find(). The results of at() and places() stay valid until the next step,
+  // even if find() is called for the next batch meanwhile.
   void fetch(Parameters& params, Access access);
 
   // For each entry of example i of the batch: the index of its row in at().

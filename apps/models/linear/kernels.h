@@ -14,8 +14,9 @@ struct LinearStep {
   float l2 = 0;
 };
 
-// One example: its row numbers (each once), its values (null: all are 1), and factors on the
-// penalties of each entry (may be null if l1 and l2 are 0). The bias has no penalty.
+// One sparse example with n entries. `index` has their distinct row numbers, and `value` their
+// values, or is null if all are 1. `penalty` has a factor on the penalties of each entry, and may
+// be null if l1 and l2 are 0. The bias has no penalty.
 struct LinearExample {
   const unsigned* index = nullptr;
   const float* value = nullptr;
@@ -24,8 +25,8 @@ struct LinearExample {
   float* bias = nullptr;  // the row of the bias
 };
 
-// The entries of one example, then the bias, then padding: arrays of n + 1 floats, rounded up to a
-// multiple of kLinearPadding.
+// Scratch arrays with the entries of one example, then the bias, then padding. Each has n + 1
+// floats, rounded up to a multiple of kLinearPadding.
 struct LinearEntries {
   float* x = nullptr;
   float* penalty = nullptr;
@@ -45,7 +46,7 @@ struct LinearKernels {
   // Reads the example's rows into `entries` and returns bias + sum of value * weight.
   float (*take)(const LinearExample& example, const RowPlaces& rows, const LinearStep& step,
                 const LinearEntries& entries) = nullptr;
-  // Computes new weights from `slope`, the derivative of the loss by the score.
+  // Computes new weights from `slope`, the derivative of the loss with respect to the score.
   void (*change)(size_t n, float slope, const LinearStep& step,
                  const LinearEntries& entries) = nullptr;
   // Writes the new weights to the rows.

@@ -24,7 +24,7 @@ struct LinearData {
   SparseSpans test;
   uint32_t features = 0;
   std::map<std::string, double> facts;  // saved with the model; see Task::facts()
-  std::string form;                     // ExamplesForm::text()
+  std::string form;                     // describes the format of the training data
   float unit = 1;                       // the typical size of a label, which scales AdaGrad's steps
 };
 
@@ -39,7 +39,7 @@ struct LinearCounts {
   }
 };
 
-// Throws Error if the data do not fit the settings.
+// Fills `counts`. Throws Error if the data do not fit the settings.
 void count(const LinearData& data, const LinearOptions& options, LinearCounts& counts);
 
 class LinearTask : public WeightsTask {
@@ -56,7 +56,7 @@ class LinearTask : public WeightsTask {
   void known(const std::function<void(std::string_view)>& write) const override {
     write(data_.form);
   }
-  // The same for any number of workers.
+  // Divides the examples into blocks (units of work), which do not depend on the number of workers.
   BlockPlan plan(uint32_t workers) const override;
   bool looks_ahead() const override { return data_.train.on_disk != nullptr; }
   // Throws Error if the loss is no longer finite.
@@ -94,7 +94,8 @@ class LinearTask : public WeightsTask {
   ExampleBlocks blocks_;
   const LinearKernels& kernels_;
   size_t longest_;  // entries in the longest example
-  // By feature: the examples that have it; only under the scheme `merge`.
+  // By feature, the number of examples that have it. It is only filled under the synchronisation
+  // scheme `merge`, a variant of local SGD that merges frequently used rows more often.
   std::vector<uint32_t> uses_;
   std::vector<float> penalty_;  // by feature: examples / examples with it; empty: not needed
 };

@@ -7,9 +7,9 @@
 //   softmax   one of many classes  SoftmaxTask (softmax.h)
 //
 // LinearTask has one weight for each feature and vectorises over the features of an example.
-// SoftmaxTask has one weight for each feature and class, and vectorises over the classes. It also
-// takes other steps, because it standardises the features and follows scikit-learn's objective.
-// What the two share is in weights_task.h.
+// SoftmaxTask has one weight for each feature and class, and vectorises over the classes. Its
+// update rule also differs, because it standardises the features and follows scikit-learn's
+// objective. What the two share is in weights_task.h.
 #pragma once
 
 #include <cstdint>
@@ -33,8 +33,8 @@ constexpr TableId kLinearWeights{0};
 // The default batch size under the softmax loss.
 constexpr uint32_t kSoftmaxBatch = 256;
 
-// Of `optimizer`, `schedule`, `l1`, `l2` and `block_examples` the softmax loss uses only
-// schedule.epochs. Only the softmax loss uses `c`.
+// The softmax loss ignores `optimizer`, `l1`, `l2`, `block_examples` and all of `schedule` except
+// its epochs. Only the softmax loss uses `c`.
 struct LinearOptions {
   LinearLoss loss = LinearLoss::logistic;
   Optimizer optimizer = Optimizer::adagrad;
@@ -44,6 +44,7 @@ struct LinearOptions {
   float l2 = -1;       // negative: 3e-6 for the logistic loss, 0 for the squared one
   float c = 1;         // the weight of the summed loss against the L2 penalty, as in scikit-learn
   uint32_t batch = 0;  // examples in a step; 0: 64 to 512 depending on the data, or kSoftmaxBatch
+  // The size of a block, which is the unit of work that a worker is assigned.
   uint32_t block_examples = 0;  // 0: depends on the number of examples
   Parallelism parallelism;
   uint64_t seed = 1;

@@ -12,7 +12,8 @@ namespace hemiola {
 
 class LinearPass {
  public:
-  // longest: entries in the longest example. penalty: by feature, or empty.
+  // `longest` is the number of entries in the longest example. `penalty` has a factor on the L1 and
+  // L2 penalties of each feature, or is empty.
   LinearPass(const LinearKernels& kernels, const LinearStep& step, const SparseSpans& data,
              std::span<const float> penalty, size_t longest);
 
@@ -21,11 +22,12 @@ class LinearPass {
     float* bias = nullptr;
   };
 
-  // `numbers`: which of `rows` the example's entries have.
+  // For each entry of the example, `numbers` has the index of its weight row in `rows`.
   void prefetch(uint32_t example, const uint32_t* numbers, const Rows& rows) const;
   float score(uint32_t example, const uint32_t* numbers, const Rows& rows);
-  // Updates the weights for the example last scored. Changes by other threads are not lost if the
-  // latches (the locks of single rows) are in use.
+  // Updates the weights for the example last scored; `slope` is the derivative of its loss with
+  // respect to the score. Changes by other threads are not lost if the latches (the locks of single
+  // rows) are in use.
   void learn(float slope, const Rows& rows, Latches& latches);
 
   // How many examples ahead to prefetch rows.

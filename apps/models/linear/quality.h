@@ -15,7 +15,7 @@ namespace hemiola {
 struct ExampleLoss {
   double plain = 0;
   double factor = 1;  // 1 .. 2
-  float slope = 0;    // derivative of the loss by the score
+  float slope = 0;    // derivative of the loss with respect to the score
 
   double value() const { return plain + std::log(factor); }
 };
@@ -31,7 +31,8 @@ inline ExampleLoss loss_of(LinearLoss loss, float score, float label) {
   return {std::max(0.0f, -margin), 1.0 + small, -label * wrong};
 }
 
-// logistic: log_loss, auc (if both classes occur), accuracy. squared: rmse.
+// Computes log_loss, auc (if both classes occur) and accuracy for the logistic loss, and rmse for
+// the squared loss.
 class LinearQuality {
  public:
   explicit LinearQuality(LinearLoss loss) : loss_(loss) {}

@@ -13,7 +13,7 @@ namespace hemiola {
 // (softmax). Features that the training data did not have are ignored.
 ScoredFile sparse_scores(LinearLoss loss, LibsvmOptions options, const ModelReader& model,
                          const ScoreRequest& wanted);
-// The same for a table, under the logistic or the squared loss.
+// The same for tabular data such as a CSV file, under the logistic or the squared loss.
 ScoredFile table_scores(LinearLoss loss, const ModelReader& model, const ScoreRequest& wanted);
 
 // The name of the fact (a number that is saved with the model) that holds the mean of a numeric

@@ -6,7 +6,8 @@
 // without a penalty for the bias. It uses AdaGrad (Duchi, Hazan, Singer: Adaptive Subgradient
 // Methods, JMLR 2011) with a learning rate that falls linearly to 0.
 //
-// A row (weights_task.h) has a weight for each class; with two classes, only for the second.
+// The row of a feature (weights_task.h) has a weight for each class. With two classes, only the
+// second has a weight.
 //
 // Features need no scaling by the user: steps are relative to each feature's typical size, and a
 // feature that all examples have is centred on its mean. Neither changes the minimum.

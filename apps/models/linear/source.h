@@ -1,5 +1,6 @@
-// Loads the examples of the models `linear` and `lasso`, from a file in LIBSVM's format, a table or
-// a generator, and scores files of the same format with a saved model.
+// Loads the examples of the models `linear` and `lasso`, from a file in LIBSVM's format, from
+// tabular data such as CSV, or from a generator of synthetic data, and scores files of the same
+// format with a saved model.
 #pragma once
 
 #include "data/generated/synthetic.h"
@@ -14,10 +15,10 @@ namespace hemiola {
 struct LoadedExamples {
   std::shared_ptr<NamedExamples> set;
   bool from_file = false;
-  uint64_t digest = 0;
+  uint64_t digest = 0;                  // a hash of the examples
   std::map<std::string, double> facts;  // what ExampleSource::score needs of the saved model
 
-  // How many of the first features are unscaled numeric columns of a table.
+  // How many of the first features are unscaled numeric columns of tabular data.
   uint32_t plain_numbers = 0;
 
   // Identifies the cache entry for data that are derived from the training set.

@@ -14,7 +14,8 @@ namespace hemiola {
 std::vector<float> mean_example(const SparseSpans& data, std::span<const uint32_t> examples,
                                 uint32_t features);
 
-// By feature, the mean of its squares where it occurs. One that does not gets the mean of all.
+// By feature, the mean of its squares where it occurs. A feature that never occurs gets the mean
+// over all features.
 std::vector<float> mean_squares(const SparseSpans& data, std::span<const uint32_t> examples,
                                 uint32_t features);
 

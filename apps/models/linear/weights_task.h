@@ -1,4 +1,5 @@
-// What the tasks of all losses have in common: the table, and how nodes merge their copies of it.
+// The base class for training a linear model under any loss. It defines the table of parameters,
+// and how nodes merge their copies of it under the scheme `merge`, a variant of local SGD.
 //
 // The only table, "weights", has a row for each feature and then one for the bias. A row has a
 // weight for each output, and with AdaGrad one sum of squared gradients for all of them. The tasks

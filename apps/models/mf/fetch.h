@@ -1,6 +1,7 @@
-// Fetches the rows of a block batch by batch, for tables that are not entirely on this node. Ids
-// within a block are small indices into its group of users and its group of items (cut.h), so
-// duplicates are found with an array and need no hashing.
+// Matrix factorisation trains on blocks, each of which has the ratings of one group of users for
+// one group of items. This fetches the parameter rows of a block batch by batch, for tables that
+// are not entirely on this node. Ids within a block are small indices into its group of users and
+// its group of items (cut.h), so duplicates are found with an array and need no hashing.
 #pragma once
 
 #include <span>
@@ -30,7 +31,8 @@ class MfFetch {
   // The keys from find().
   std::span<const Key> keys() const { return keys_; }
 
-  // Fetches the rows from find(). Pointers are valid until the next step, also after find().
+  // Fetches the rows from find(). The pointers stay valid until the next step, even if find() is
+  // called again meanwhile.
   void fetch(Parameters& params);
   RowPlaces users() const { return {user_at_.data()}; }
   RowPlaces items() const { return {item_at_.data()}; }

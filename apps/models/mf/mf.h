@@ -7,7 +7,8 @@
 //
 // The ratings are divided into a grid of blocks (cut.h). A block reaches its rows in one of three
 // ways: directly if the whole table is on this node, by fetching them for each batch (fetch.h), or
-// as two whole partitions under the scheme `rotate`.
+// as two whole partitions under the scheme `rotate`. In that scheme, as in DSGD, partitions (groups
+// of rows) move to the node that needs them next.
 #pragma once
 
 #include <array>
@@ -42,7 +43,7 @@ struct MfOptions {
   float l2 = 0.05f;          // each rating adds this penalty for its two rows
   float bias_l2 = 0.02f;     // the same for their biases
   float init_scale = 0.03f;  // range of initial factors; larger: faster at first, worse in the end
-  // That of the resumed run; if there is none, it is computed from the ratings.
+  // The scale of the run that is being resumed. If it is not set, it is computed from the ratings.
   std::optional<MfScale> scale;
   // Ratings in a step. 0 means a whole block, or with several workers about 1 % of a worker's
   // ratings, which limits the harm of stale rows.
@@ -64,8 +65,9 @@ struct MfData {
   std::vector<UserItem> known = {};  // further pairs that count as already rated
 };
 
-// Under the scheme `rotate`, the partitions of the larger side stay on their nodes and those of the
-// other side move. Returns whether the items are the side that stays; usually the users are.
+// Under the scheme `rotate`, the partitions of the larger side (users or items) stay on their nodes
+// and those of the other side move. Returns whether the items are the side that stays; usually the
+// users are.
 bool items_stay(const MfData& data, const MfOptions& options);
 // The numbers of groups of users and of items.
 std::pair<uint32_t, uint32_t> groups_for(const MfData& data, const MfOptions& options);
@@ -86,7 +88,8 @@ class MfTask : public Task {
     return {{{"user", users_}, {"item", items_}}};
   }
   std::vector<RowPartitions> partitions() const override;
-  // users, items, factors, biases (0 or 1), mean, unit.
+  // The numbers that are saved with the model: users, items, factors, biases (0 or 1), mean and
+  // unit.
   std::map<std::string, double> facts() const override;
   // Writes the rated items of each user, in the format of KnownItems.
   void known(const std::function<void(std::string_view)>& write) const override;

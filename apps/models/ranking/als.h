@@ -14,12 +14,14 @@ class AlsTask final : public RankingTask {
   AlsTask(Clicks clicks, std::optional<Clicks> tested, const RankingOptions& options);
 
   std::map<std::string, double> facts() const override;
-  // Under the scheme `merge`, this keeps in full an update that only one node has made. Nodes need
+  // Under the scheme `merge`, nodes train their own copies of the model and combine their changes.
+  // This rule sums the changes, so an update that only one node has made is not diluted. Nodes need
   // not merge before the end of an epoch.
   MergePlan merge_plan() const override {
     return {.rule = MergePlan::Rule::short_sum, .times = {std::vector<float>(users_ + items_)}};
   }
-  // Blocks and steps are ranges of clicks. A row is fitted in the step that has its first click.
+  // Blocks (the units of work that workers are assigned) and steps are ranges of clicks. A row is
+  // fitted in the step that has its first click.
   BlockPlan plan(uint32_t workers) const override;
   LossSum train(const Work& work, Parameters& params) const override;
 

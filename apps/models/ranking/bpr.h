@@ -1,8 +1,8 @@
 // Ranking by a loss on pairs. Each click, which is any sign that a user likes an item, is compared
-// with an item that the user has not clicked (a *wrong* one), and -log sigmoid(score of the clicked
-// one - score of the wrong one) is minimised: Rendle et al., BPR: Bayesian Personalized Ranking
+// with an item that the user has not clicked (a *negative*), and -log sigmoid(score of the clicked
+// item - score of the negative) is minimised: Rendle et al., BPR: Bayesian Personalized Ranking
 // from Implicit Feedback (UAI 2009). Of several drawn items the one that scores highest is the
-// wrong one: Zhang et al., Optimizing Top-N Collaborative Filtering via Dynamic Negative Item
+// negative: Zhang et al., Optimizing Top-N Collaborative Filtering via Dynamic Negative Item
 // Sampling (SIGIR 2013).
 //
 // In each row, AdaGrad's sum of squared gradients follows the factors.
@@ -15,12 +15,13 @@ namespace hemiola {
 class BprTask final : public RankingTask {
  public:
   using RankingTask::RankingTask;
+  // The default settings for this loss.
   static RankingOptions usual() { return {.l2 = 0.03f, .rate = 0.2f, .batch = 512}; }
 
   std::vector<TableSpec> tables() const override;
   std::vector<SamplerSpec> samplers() const override;
   MergePlan merge_plan() const override { return {MergePlan::Rule::adagrad, 3 * options_.rate, 1}; }
-  // Each block has all clicks of its users, so no other worker changes their rows.
+  // Each block (unit of work) has all clicks of its users, so no other worker changes their rows.
   BlockPlan plan(uint32_t workers) const override;
   LossSum train(const Work& work, Parameters& params) const override;
 };

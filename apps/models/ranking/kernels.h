@@ -1,15 +1,16 @@
-// The inner loops of ranking, for each instruction set. No inline functions here, see
-// kernels/vec_kernels.h.
+// The inner loops of the recommender `ranking` (ranking.h), for each instruction set. No inline
+// functions here, see kernels/vec_kernels.h.
 #pragma once
 
 #include <cstddef>
 
 namespace hemiola {
 
+// The largest number of items that one call of score_all() handles.
 constexpr size_t kRankedAtOnce = 512;
 
 struct RankingStep {
-  size_t factors = 0;  // behind them a row has AdaGrad's sum
+  size_t factors = 0;  // in a row, AdaGrad's sum of squared gradients follows them
   float rate = 0, l2 = 0;
   float first = 0;  // what AdaGrad adds to its sums
 };

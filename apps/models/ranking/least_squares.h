@@ -1,5 +1,6 @@
-// Finds the best row for a user while the rows of all items are fixed, or the other way round. With
-// s the row's score for one of the fixed rows, its loss is
+// One step of alternating least squares on clicks (implicit feedback). It finds the best row
+// (embedding) for a user while the rows of all items are fixed, or the other way round. With s the
+// row's score for one of the fixed rows, its loss is
 //
 //   sum over its clicks of weight * (1 - s)^2  +  unclicked * sum over the rest of s^2
 //     +  penalty * |row|^2

@@ -2,7 +2,7 @@
 // is the dot product of their rows, and clicked items should score higher than others. RankingTask
 // has the tables and the evaluation; als.h and bpr.h are two ways to train it.
 //
-// One table, "factors": first a row for each user, then one for each item.
+// There is one table of parameters, "factors". It has a row for each user, then one for each item.
 #pragma once
 
 #include <map>

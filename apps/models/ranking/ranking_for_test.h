@@ -1,4 +1,5 @@
-// Clicks to learn from, and a worker that learns them.
+// For tests: synthetic clicks (implicit feedback), and a single worker that trains a ranking model
+// on them.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -18,7 +19,8 @@ inline void add(Ratings& to, uint32_t user, uint32_t item) {
   to.user.push_back(user), to.item.push_back(item), to.value.push_back(1);
 }
 
-// Users and items are of five circles; nine clicks of ten stay in the user's own.
+// Users and items belong to five communities ("circles"). Nine of ten clicks are drawn from the
+// user's own community, and the others from all.
 inline RatingsSplit circles(uint32_t users, uint32_t items, uint32_t clicks) {
   RatingsSplit split;
   Random random(7);

@@ -1,5 +1,5 @@
-// One worker's training on one block of text. It prefetches rows and requests negative samples
-// several steps ahead.
+// One worker's word2vec training on one block, which is a contiguous part of the text. It
+// prefetches rows and requests negative samples several steps ahead.
 #pragma once
 
 #include <deque>
@@ -25,7 +25,8 @@ class Word2VecPass {
  public:
   using Block = Word2VecWindows::Block;
 
-  // All arguments must outlive it. `next`: the first steps of the next block; may be empty.
+  // All arguments must outlive it. `next` has the first steps of the worker's next block, and may
+  // be empty.
   Word2VecPass(const Word2VecShape& shape, const Word2VecKernels& kernels, const Block& block,
                const Block& next, Parameters& params);
 
@@ -39,7 +40,7 @@ class Word2VecPass {
   };
 
   uint32_t draws(const Word2VecSpan& span) const;
-  // Announces the step that is `ahead` steps from now.
+  // Requests the rows and negative samples for the step that is `ahead` steps from now.
   void announce(size_t ahead);
   void prefetch(const Block& block, const Word2VecSpan& span, size_t ahead);
   void lay_out(const Planned& step);

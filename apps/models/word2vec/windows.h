@@ -1,6 +1,6 @@
 // Chooses the words of a text to train on, and their windows (the neighbouring words with which
 // each is paired). This is a pure function of seed, epoch and position in the text, however the
-// text is cut into blocks.
+// text is cut into blocks (the parts that workers are assigned).
 #pragma once
 
 #include <cstdint>
@@ -11,9 +11,9 @@ namespace hemiola {
 
 class Word2VecWindows {
  public:
-  // See Word2VecData for the spans; the data must outlive this. subsample t: a word whose share s
-  // of the text is larger is kept with probability sqrt(t/s) + t/s, as in the published program. 0:
-  // all words are kept.
+  // See Word2VecData for the spans; the data must outlive this. With t = `subsample`, a word whose
+  // share s of the text exceeds t is kept with probability sqrt(t/s) + t/s, as in the original
+  // word2vec program. If t is 0, all words are kept.
   Word2VecWindows(std::span<const uint32_t> tokens, std::span<const uint64_t> sentence_ends,
                   std::span<const uint64_t> counts, double subsample, uint32_t window,
                   uint64_t seed);

@@ -1,9 +1,9 @@
 // Word vectors: skip-gram with negative sampling.
 //
 // Tables "input" (TableId 0), whose rows are the resulting vectors, and "output" (TableId 1) have a
-// row for each word. For two words that are near each other, a step increases input row . output
-// row. It decreases the products with the output rows of a few words drawn at random, which are
-// called *negatives*.
+// row for each word. For two words that are near each other, a step increases the dot product of
+// one's input row and the other's output row. It decreases the products with the output rows of a
+// few words drawn at random, which are called *negatives*.
 //
 // Source: Mikolov, Sutskever, Chen, Corrado, Dean: "Distributed Representations of Words and
 // Phrases and their Compositionality", NIPS 2013, sections 2.2 (negative sampling) and 2.3
@@ -26,8 +26,8 @@
 namespace hemiola {
 
 struct Word2VecOptions {
-  // Which pairs of words share negatives. own: none, as published. window: all pairs of a centre
-  // word, which needs a fifth of the rows.
+  // Which pairs of words share negatives. With `own` each pair has its own, as in the paper. With
+  // `window` all pairs of a centre word share them, which needs a fifth of the rows.
   enum class Sharing : uint8_t { own, window };
 
   uint32_t dim = 100;
@@ -37,15 +37,16 @@ struct Word2VecOptions {
   float power = 0.75f;      // words are drawn as negatives in proportion to count ^ power
   float subsample = 1e-4f;  // words with a larger share of the text are skipped at random, but none
                             // with less than some 100 occurrences; 0: none
-  float init_scale = 4;    // input rows begin within +- init_scale / dim. The published program
-                           // has 0.5, gensim 1; docs/models/word2vec.md compares them
-  float rate = 0.025f;     // at the start
-  float rate_end = 1e-4f;  // `rate` falls linearly to this share of itself over all epochs
-  uint32_t epochs = 5;     // the rate depends on it
-  uint32_t batch = 2048;   // words of the text in a step
-  uint32_t lookahead = 8;  // rows and negatives are prefetched this many steps ahead
-  uint32_t block = 0;      // words in a block; 0: depends on `workers` and the text
-  uint32_t workers = 1;    // for block = 0
+  float init_scale = 4;     // input rows begin within +- init_scale / dim. The published program
+                            // has 0.5, gensim 1; docs/models/word2vec.md compares them
+  float rate = 0.025f;      // at the start
+  float rate_end = 1e-4f;   // `rate` falls linearly to this share of itself over all epochs
+  uint32_t epochs = 5;      // the rate depends on it
+  uint32_t batch = 2048;    // words of the text in a step
+  uint32_t lookahead = 8;   // rows and negatives are prefetched this many steps ahead
+  // A block is the part of the text that a worker is assigned at once.
+  uint32_t block = 0;               // words in a block; 0: depends on `workers` and the text
+  uint32_t workers = 1;             // for block = 0
   uint32_t analogy_words = 30'000;  // analogies are limited to the most frequent words
   Parallelism parallelism;
   uint64_t seed = 1;
@@ -78,13 +79,13 @@ class Word2VecTask : public Task {
   // Depends on Word2VecOptions::workers, not on the argument.
   BlockPlan plan(uint32_t workers) const override;
 
-  // Examples are words of the text, kept or not. The loss is the sum over all pairs of words.
-  // Throws Error if it is no longer finite.
+  // Each word of the text counts as an example, even if subsampling skips it. The loss is the sum
+  // over all pairs of words. Throws Error if it is no longer finite.
   LossSum train(const Work& work, Parameters& params) const override;
 
-  // analogy, semantic, syntactic: shares of analogies answered correctly. Then a rank correlation
-  // for each similarity set. held_out_loss: as in training, but of sentences that are held out.
-  // Metrics without questions or sentences are left out.
+  // The metrics analogy, semantic and syntactic are the shares of analogies answered correctly. A
+  // rank correlation for each similarity set follows. held_out_loss is the training loss on
+  // held-out sentences. Metrics without questions or sentences are left out.
   uint32_t evaluation_parts() const override {
     return evaluation_.parts() + (held_out_ ? held_out_->parts() : 0);
   }

@@ -52,8 +52,9 @@ bool connected(const Graph& graph);
 // REQUIRES: the graph is connected.
 Graph spanning_tree(const Graph& graph);
 
-// A row of the mixing matrix: the weight of the worker's own replica, and in of[i] that of its i-th
-// neighbour. The weights add up to 1.
+// The weights with which a worker averages its copy of the model with those of its neighbours (a
+// row of the mixing matrix). `own` is the weight of its own copy, and of[i] that of the i-th
+// neighbour's. The weights add up to 1.
 struct MixRow {
   double own = 1;
   std::vector<double> of;

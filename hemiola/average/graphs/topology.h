@@ -1,4 +1,5 @@
-// The named topologies of `sync.topology`, and the graphs that they stand for.
+// The values of the setting `sync.topology`, and the graphs that they stand for. A graph says which
+// workers exchange their models with each other in a round of decentralised averaging.
 //
 // A graph is a deterministic function of the topology, the number of workers, the round and the
 // seed, so the nodes agree on it without exchanging messages.
@@ -44,9 +45,9 @@ Topology parse_topology(std::string_view text);
 // ignored. Throws an Error with `name` and the number of the invalid line.
 std::vector<Edge> parse_edges(std::string_view text, std::string_view name);
 
-// The graph of one round, of n workers. It is connected, except that of one-peer, whose rounds are
-// connected together. For random and expander see random_regular.h. Throws Error if the edges
-// of a file do not fit n workers or leave one out. REQUIRES: n > 0.
+// The graph of one round, of n workers. It is connected, except under one-peer, where only the
+// union of the rounds' graphs is. For random and expander see random_regular.h. Throws Error if the
+// edges of a file do not fit n workers or leave one out. REQUIRES: n > 0.
 Graph graph_of(const Topology& topology, uint32_t n, uint64_t round, uint64_t seed);
 
 // After how many rounds the graphs repeat: 1, and ceil(log2 n) for one-peer.

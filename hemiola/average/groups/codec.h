@@ -1,4 +1,5 @@
-// Compression of the messages within and between worker groups (groups.h).
+// Compression of the messages of the scheme `groups` (groups.h), in which workers average their
+// copies of the model within small groups, and the groups average with each other.
 //
 // The model is cut into *blocks*. Each member of a group averages one, as its *owner*, and returns
 // corrections (*deltas*) to the others. A member sends the owner of a block the difference from
@@ -26,7 +27,7 @@ namespace hemiola {
 
 class GroupCodec {
  public:
-  // `basis` must outlive this object.
+  // `basis` holds the codec and its buffers, and must outlive this object.
   GroupCodec(LinkBasis& basis, WorkerId self);
 
   using Message = std::vector<std::byte>;
@@ -36,7 +37,7 @@ class GroupCodec {
   // Decodes a message and returns the sender's block as floats. Throws std::runtime_error if the
   // message is invalid.
   Bytes decode_block(WorkerId from, const Block& of, std::span<const std::byte> message);
-  // Resets the copies, when the group has changed.
+  // Forgets the decoded sums of earlier messages. Called when the group has changed.
   void forget();
 
   // Encodes x, and replaces it by what the message decodes to.
@@ -44,7 +45,8 @@ class GroupCodec {
   Message pack(std::span<float> x, Random& random);
   // Throws std::runtime_error for an invalid message.
   void unpack(std::span<const std::byte> message, std::span<float> x) const;
-  // Random numbers for data that two workers must encode identically.
+  // Random numbers for data that two workers must encode identically. Equal arguments give equal
+  // numbers on every worker.
   Random draws_of(uint64_t what, uint64_t stretch) const {
     return Random(mix(basis_->seed, what, stretch));
   }

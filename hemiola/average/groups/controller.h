@@ -1,4 +1,6 @@
-// The controller of a worker group (groups.h), which coordinates the group but holds no values.
+// The controller of a worker group (groups.h), which coordinates the averaging of the members'
+// copies of the model but never sees their values. A member is *ready* when it has finished a
+// training step.
 //
 // In a *round* the members average with each other, and in a *trade* two groups do. Either ends
 // with each participant adding a correction, its *delta*, to its copy of the model. The controller
@@ -19,6 +21,7 @@
 namespace hemiola {
 
 struct GroupSettings {
+  // How many members must be ready for a round to begin.
   uint32_t enough = 1;
   uint32_t trade_every = 1;  // in rounds; 0: never
   Duration patience{};       // after this time two ready members suffice; 0: no timeout
@@ -35,14 +38,15 @@ class GroupController {
     bool ready = false;       // waits for a round
     bool idle = false;        // has no work left in pass `pass` over the data
     uint32_t pass = 0;        // of its last message
-    uint32_t drained = 0;     // the last sequence number answered with drained
+    uint32_t drained = 0;     // the last `sequence` answered with "nothing is in flight"
     bool was_ready = false;   // when the last round began
     bool has_deltas = false;  // in the current round
     uint32_t round = 0;       // the last one it took part in
     uint32_t taken = 0;       // the last round whose deltas are in its values
+    // In the current trade: whether it has received all deltas, and whether it has applied them.
     bool has_trade = false, took_trade = false;
     Instant ready_since;
-    std::optional<Instant> released;  // when its current step began
+    std::optional<Instant> released;  // when it was allowed to begin its current step
     Duration computed;                // the total duration of `steps`
     uint32_t steps = 0;
   };
@@ -67,6 +71,7 @@ class GroupController {
   std::vector<std::string> take_reasons() { return std::exchange(reasons_, {}); }
   // When on_timer should be called next, if at all.
   std::optional<Instant> take_alarm() { return std::exchange(alarm_, std::nullopt); }
+  // Describes what the group is waiting for, for the log.
   std::string waits_for() const;
 
  private:
@@ -88,6 +93,7 @@ class GroupController {
     size_t left = 0;  // members that lack deltas; once closed, that have not taken them
     bool other_ready = false, other_ended = false;
   };
+  // The result of a round. Each of the `owners` holds one slice of it.
   struct Mean {
     uint32_t round = 0;
     std::vector<WorkerId> owners;
@@ -135,7 +141,8 @@ class GroupController {
   bool frozen_ = false;
   std::optional<OpenRound> open_round_;
   std::optional<Trade> trade_;
-  // The last mean that can be traded, which it cannot if only some members had applied a trade.
+  // The latest mean that can be traded. A mean cannot be traded if its round overlapped with a
+  // trade, because only some members may have applied that trade.
   std::optional<Mean> mean_;
   std::vector<std::string> reasons_;
   std::optional<Instant> alarm_;

@@ -62,7 +62,7 @@ class GroupRounds final : public Strategy {
   // The following functions require a worker of this node.
   const GroupPlan& plan(WorkerId worker) const { return local_worker(worker).member.plan(); }
   std::span<const float> values(WorkerId worker) const { return replica_group_.values(worker); }
-  uint64_t stale() const { return stale_; }  // messages of older plans
+  uint64_t stale() const { return stale_; }  // how many messages of older plans were ignored
 
  private:
   struct LocalWorker {

@@ -1,9 +1,10 @@
-// Detects when a worker group has split into parts that never average with each other.
+// Detects when a group of workers that average their models (groups.h) has split into parts that
+// never average with each other.
 //
 // If half of a group is enough for a round of averaging, two halves may alternate for ever and
 // drift apart. Exchanges with other groups do not help, because they move both halves alike. The
-// controller therefore tracks which members have met in a round, directly or through others, and
-// delays a round that would prolong a split.
+// worker that coordinates the group therefore tracks which members have met in a round, directly or
+// through others, and delays a round that would prolong a split.
 #pragma once
 
 #include <cstdint>
@@ -21,7 +22,8 @@ class GroupMeetings {
 
   // True if the group has split: these members have only met each other, and the absent ones only
   // each other. The round should then wait for one of the absent. Never true if a round needs more
-  // than half of the group, nor because of one slow member: it has met nobody without these.
+  // than half of the group, nor because of a single slow member, since that member has not met
+  // anybody in a round without these members.
   bool apart(std::span<const uint32_t> members) const;
 
  private:

@@ -4,7 +4,8 @@
 // The model's values are cut into *blocks*, and each participant owns one. A member sends the
 // blocks of its values to their owners, averages the block that it owns, and collects the *deltas*
 // (corrections towards the mean) that the owners return. It adds them to its values when the
-// controller commits the exchange.
+// controller, the worker that coordinates the group, commits the exchange. A *plan* is an
+// assignment of workers to groups.
 #pragma once
 
 #include <map>
@@ -26,11 +27,13 @@ class GroupMember {
   // mean overwrites.
   static constexpr uint32_t kTakesAll = UINT32_MAX;
 
-  // `basis` must outlive this object, or be nullptr if values are not encoded.
+  // `basis` holds the codec and its buffers. It must outlive this object, or be nullptr if values
+  // are not compressed.
   GroupMember(ReplicaGroup& replica_group, GroupSender& sender, WorkerId self,
               std::shared_ptr<const GroupPlan> plan, LinkBasis* basis);
 
-  // Reports to the controller that the worker has finished a step, or all its work in this pass.
+  // Reports to the controller that the worker has finished a step, or, if `idle` is set, all its
+  // work in this pass over the data.
   void report_ready(bool idle, uint32_t pass);
   // Joins its group in the next plan and repeats its last report to the new controller.
   // REQUIRES: nothing is in flight.
@@ -49,8 +52,9 @@ class GroupMember {
   static constexpr uint32_t kNobody = UINT32_MAX;
   using WorkKey = std::tuple<GroupWork, uint32_t, uint32_t>;
 
-  // A round or a trade in progress. Parts and deltas are indexed by sender. The owner of an empty
-  // block receives and sends nothing.
+  // A round or a trade in progress. A *part* is what another worker has sent of the block that this
+  // worker owns. Parts and deltas are indexed by sender. The owner of an empty block receives and
+  // sends nothing.
   struct Work {
     bool announced = false;
     std::vector<GroupMessage> early;  // came before the controller announced the work

@@ -53,6 +53,7 @@ struct GroupHead {
   uint32_t id = 0;     // of the work, counted by that group
 };
 
+// A member has finished a step or, if `idle` is not 0, all its work in this pass over the data.
 struct ReadyTail {
   uint32_t sequence = 0;  // counts a worker's member_ready messages
   uint32_t pass = 0;
@@ -64,6 +65,7 @@ struct Participant {
   uint32_t sequence = 0;  // of its last member_ready
 };
 
+// The sizes are the numbers of members of this group and of the other one.
 struct TradeTail {
   uint32_t round = 0;  // whose mean is traded
   uint32_t own_size = 0, other_size = 0;
@@ -71,6 +73,8 @@ struct TradeTail {
 
 using GroupMessage = WorkerMessage<GroupHead>;
 
+// Sends and parses these messages. A Place says which worker runs on which node, and an Outbox
+// collects the messages that the event loop will send.
 class GroupSender {
  public:
   explicit GroupSender(const Place& place) : place_(place) {}

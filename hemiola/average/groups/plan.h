@@ -14,11 +14,12 @@
 
 namespace hemiola {
 
+// The numbers of the workers in each group.
 using Groups = std::vector<std::vector<uint32_t>>;
 
 struct GroupPlan {
   uint32_t number = 0;  // how many regroupings came before it
-  Groups groups;        // each sorted; its first worker is its controller
+  Groups groups;        // each sorted; its first worker coordinates it (is its controller)
 
   uint32_t group_of(WorkerId worker) const;
   WorkerId controller(uint32_t group) const { return WorkerId{groups[group][0]}; }
@@ -38,7 +39,8 @@ GroupPlan plan_by_speed(const GroupPlan& before, std::span<const double> step_se
 // Whether each of the n workers is in exactly one group. Used for plans received in messages.
 bool valid_plan(const GroupPlan& plan, uint32_t n);
 
-// Steps per second of all workers, if each waits for `enough` of its group.
+// The steps per second of all workers together, if after each step a worker waits until `enough`
+// members of its group have finished theirs.
 double steps_per_second(const GroupPlan& plan, uint32_t enough,
                         std::span<const double> step_seconds);
 
@@ -49,7 +51,8 @@ struct Regrouping {
 
 // A new plan must be this much faster to be worth the change.
 inline constexpr double kWorthRegrouping = 1.1;
-// A time of 0 has not been measured yet.
+// Returns a new plan if grouping workers by speed is worthwhile, and the reason in either case. A
+// step time of 0 means that it has not been measured yet.
 Regrouping decide_regrouping(const GroupPlan& plan, uint32_t enough,
                              std::span<const double> step_seconds, uint64_t seed);
 
@@ -69,14 +72,15 @@ struct CloseDecision {
   std::string reason;
 };
 
-// Idle members take part in every round, but start one only when another group needs their mean.
+// Decides whether to stop waiting for further members ("close") and begin a round. Idle members
+// take part in every round, but start one only when another group needs their mean.
 CloseDecision decide_close(const GroupState& state);
 
 // The group to trade with in this round, or `group` itself if there is none. Groups are paired at
 // random.
 uint32_t trade_partner(uint32_t group, uint32_t groups, uint64_t round, uint64_t seed);
 
-// A part of the values.
+// A contiguous range of the model's parameters.
 struct Block {
   size_t from = 0, count = 0;
   size_t end() const { return from + count; }

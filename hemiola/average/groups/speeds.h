@@ -18,11 +18,12 @@ struct StepTime {
 
 class GroupSpeeds {
  public:
+  // `enough` is how many members of a group must have finished a step before the group averages.
   GroupSpeeds(GroupPlan plan, uint32_t enough, uint64_t seed);
 
-  // Records the times of one group, unless they belong to another plan. Returns true if it has
-  // found a better plan, which plan() returns from then on; all speeds must then be measured again.
-  // Throws std::runtime_error for an unknown worker.
+  // Records the times of one group, unless they belong to another plan (assignment of workers to
+  // groups). Returns true if it has found a better plan, which plan() returns from then on; all
+  // speeds must then be measured again. Throws std::runtime_error for an unknown worker.
   bool report(uint32_t plan, std::span<const StepTime> times);
 
   const GroupPlan& plan() const { return plan_; }

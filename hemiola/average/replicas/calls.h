@@ -28,7 +28,7 @@ struct StepCall : AverageCall {
   uint64_t examples = 1;  // in
   // Out: how often others changed the worker's values during the step.
   uint32_t delay = 0;
-  // Out: the worker may process this many examples in short steps without posting a call.
+  // Out: the worker may process this many examples before it has to make the next StepCall.
   uint64_t may_skip = 0;
 };
 
@@ -39,8 +39,8 @@ struct IdleCall : AverageCall {
 };
 
 // Posted by all workers of the job after a pass. Completes when the exact mean of all replicas is
-// in ReplicaSet::mean() on every node; the replicas do not change. Under the scheme `merge` the
-// nodes merge all rows once more instead.
+// in ReplicaSet::mean() on every node; the replicas do not change. Under the scheme `merge`
+// (schemes/merging.h), the nodes instead combine their changes to all rows once more.
 struct MeanCall : AverageCall {
   MeanCall() : AverageCall(AverageOp::mean) {}
   double distance2 = 0;      // out: |this worker's replica - mean|^2
@@ -51,8 +51,8 @@ struct MeanCall : AverageCall {
   std::map<std::string, uint64_t> reasons;
 };
 
-// For checkpoints, while all workers are idle: lists the strategy's state in `fields`. The fields
-// must be read before any worker continues.
+// For checkpoints, while all workers are idle: lists the state of the averaging scheme, such as its
+// momentum, in `fields`. The fields must be read before any worker continues.
 struct CheckpointCall : AverageCall {
   CheckpointCall() : AverageCall(AverageOp::checkpoint) {}
   StateFields* fields = nullptr;

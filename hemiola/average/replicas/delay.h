@@ -1,8 +1,9 @@
 // Delay-aware step sizes for the asynchronous schemes.
 //
-// Under gossip, push-sum and groups, exchanges change a worker's values while it computes a step,
-// so the step is based on an outdated model. The delay of a step is the number of such changes. A
-// DelayRule gives steps with a long delay less weight:
+// Under the schemes gossip, pushsum and groups, averaging with other workers changes a worker's
+// copy of the model while it computes a step, so the step is based on an outdated model. The delay
+// of a step is the number of such changes. A DelayRule other than `fixed` gives steps with a long
+// delay less weight:
 //
 // - adaptive: the weight is inversely proportional to the delay, but at most 1. See Mishchenko,
 //   Bach, Even, Woodworth: Asynchronous SGD Beats Minibatch SGD Under Arbitrary Delays (NeurIPS
@@ -53,7 +54,8 @@ class DelayHistogram {
 
   DelayHistogram& operator+=(const DelayHistogram& other);
 
-  // A flat form for collectives: the sum of packed histograms unpacks to the combined histogram.
+  // A flat form for sums over all workers: the sum of packed histograms unpacks to the combined
+  // histogram.
   static constexpr size_t kPacked = kBuckets + 1;
   std::vector<double> pack() const;
   static DelayHistogram unpack(std::span<const double> packed);  // REQUIRES: kPacked of them

@@ -1,5 +1,5 @@
-// The headers of the messages of the averaging schemes. The payload that follows a header is
-// described where it is sent.
+// The headers of the messages with which workers average their copies of the model. The payload
+// that follows a header is described where it is sent.
 #pragma once
 
 #include <stdexcept>
@@ -27,7 +27,7 @@ struct WorkerMessage {
   Bytes tail;  // the payload after the header
 
   // Parses a message. Rejects it unless it is from a worker of the sending node to a worker of this
-  // node.
+  // node. `place` says which worker runs on which node.
   static WorkerMessage of(const Envelope& message, const Place& place) {
     Reader reader(message.body);
     const auto read = reader.get<Head>();
@@ -63,11 +63,12 @@ struct IdleHead {
   WorkerId worker;
 };
 
-// Kind::chunk_part: a node's contribution to one chunk of a mean, sent to the owner of the chunk.
-// It has no floats if its weight is 0.
+// Kind::chunk_part: in an all-reduce (schemes/reduction.h), a node's contribution to one chunk of
+// the vector, sent to the node that adds up that chunk (its owner). It has no floats if its weight
+// is 0.
 // Kind::chunk_mean: the mean of the chunk, sent by its owner to all nodes.
 struct ChunkHead {
-  uint32_t lane = 0;  // distinguishes concurrent reductions
+  uint32_t lane = 0;  // distinguishes concurrent all-reduces
   uint32_t round = 0;
   uint32_t chunk = 0;
   uint32_t zero = 0;  // padding

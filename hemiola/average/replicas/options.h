@@ -1,4 +1,5 @@
-// The settings of a run under an averaging scheme. All nodes must use the same.
+// The settings of a run under an averaging scheme, in which workers train their own copies of the
+// model and average them. All nodes must use the same settings.
 #pragma once
 
 #include <cstdint>
@@ -21,7 +22,7 @@ enum class AverageSabotage : uint8_t {
   pull_only,       // gossip: only the worker that proposes takes the mean
   hold_and_wait,   // gossip: a worker that awaits an answer answers nobody
   fastest_only,    // backup workers: each mixes with its fastest neighbour
-  restarted_mass,  // pushsum: the mass is 1 again after every step
+  restarted_mass,  // pushsum: the mass (the push-sum weight) is 1 again after every step
   lost_shares,     // pushsum: some messages are thrown away
   bare_quotient,   // pushsum: a worker's model is its values / mass, however small its mass
   answers_twice,   // gossip: an answer that arrives twice is added twice
@@ -43,8 +44,9 @@ struct AverageOptions {
   double outer_rate = 0.7;
   double outer_momentum = 0.9;
 
-  // groups: the rounds between two exchanges with another group (0: never), and between two reports
-  // of the workers' speeds, by which they are regrouped (0: the groups are fixed).
+  // groups: the rounds of averaging within a group between two exchanges with another group (0:
+  // never), and between two reports of the workers' speeds, by which they are regrouped (0: the
+  // groups are fixed).
   uint32_t group_trade_every = 1;
   uint32_t group_regroup_every = 16;
   // groups: once a member has waited this long, two ready members are enough for a round. With 0
@@ -60,14 +62,14 @@ struct AverageOptions {
   bool correct_participation = false;
   double correction_most = 4;
 
-  // Whether idle workers count in an exact mean. If they do not, the steps of the last of n
-  // workers have n times the usual weight at the end of an epoch. That harms a neural network, but
-  // helps rarely used rows.
+  // Whether workers that have no work left in the epoch count in an exact mean. If they do not, the
+  // steps of the last of n workers have n times the usual weight at the end of an epoch. That harms
+  // a neural network, but helps rarely used rows.
   bool idle_workers_count = false;
 
-  // The scheme `merge`; see schemes/merging.h.
+  // The scheme `merge`, in which the nodes periodically combine their changes (schemes/merging.h).
   MergePlan merge;
-  uint32_t merge_rounds = 1;  // rounds per pass
+  uint32_t merge_rounds = 1;  // rounds per pass over the data
   uint64_t merge_after = 1;   // a node's examples between two rounds
 
   AverageSabotage sabotage = AverageSabotage::none;

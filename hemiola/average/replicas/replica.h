@@ -2,9 +2,9 @@
 //
 // A worker wants its rows padded and next to their optimiser state, whereas an exchange wants one
 // flat vector without either. A replica therefore has two representations. The worker trains in
-// rows(), and strategies read and change only values(). collect_changes() and update_rows() convert
-// between them. Where the two layouts are equal and nobody changes the values during a step, they
-// are the same memory and nothing is copied.
+// rows(), and the averaging schemes read and change only values(). collect_changes() and
+// update_rows() convert between them. Where the two layouts are equal and nobody changes the values
+// during a step, they are the same memory and nothing is copied.
 //
 // Thread safety: rows() belongs to the worker and everything else to the event loop.
 // collect_changes() and update_rows() are called while the worker is blocked in a call.
@@ -22,7 +22,8 @@
 
 namespace hemiola {
 
-// Where each row of each table is, both in a replica and in the flat vector of values.
+// Where each row of each table (matrix of parameters) is, both in a replica and in the flat vector
+// of values.
 class ReplicaLayout {
  public:
   // With `whole_rows` the optimiser state is averaged too.
@@ -99,14 +100,16 @@ class Replica {
 // The replicas of one node's workers, and the mean over all workers of the job.
 class ReplicaSet {
  public:
-  // Throws Error for a model that cannot be replicated.
+  // `place` holds this node's number and the numbers of nodes and workers. Throws Error for a model
+  // that cannot be replicated.
   ReplicaSet(std::vector<TableSpec> tables, Place place, AverageOptions options);
 
   const Place& place() const { return place_; }
   const AverageOptions& options() const { return options_; }
   const ReplicaLayout& layout() const { return layout_; }
 
-  // The membership has changed: the workers of this node keep their replicas and get new numbers.
+  // The membership (the set of nodes) has changed: the workers of this node keep their replicas and
+  // get new numbers.
   void move_to(Place place) { place_ = place; }
   // Whether this node has joined a running job and has not yet received the mean of the others.
   bool lacks_model() const { return lacks_model_; }
@@ -126,7 +129,8 @@ class ReplicaSet {
   }
 
   bool here(WorkerId worker) const { return place_.node_of(worker) == place_.self; }
-  // Whether the workers of a node share one replica, as they do under the scheme `merge`.
+  // Whether the workers of a node share one replica, as they do under the scheme `merge`
+  // (schemes/merging.h).
   bool shared() const { return options_.rule.merges(); }
   Replica& of(WorkerId worker) const {
     return *replicas_[shared() ? 0 : worker.value - place_.first_worker().value];

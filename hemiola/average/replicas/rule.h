@@ -1,4 +1,5 @@
-// The averaging schemes as `sync.scheme` names them, with their parameters.
+// The averaging schemes as the setting `sync.scheme` names them, with their parameters. Under these
+// schemes the workers train their own copies of the model and average them.
 //
 // A scheme determines who averages with whom, when, and who waits for whom. Each is implemented by
 // a Strategy in average/schemes or average/groups.
@@ -37,7 +38,8 @@ struct AverageRule {
   friend bool operator==(const AverageRule&, const AverageRule&) = default;
 };
 
-// Whether the text names an averaging scheme, ignoring its arguments. Other schemes are for tables.
+// Whether the text names an averaging scheme, ignoring its arguments. The other schemes, such as
+// bsp and ssp, are those of the parameter server.
 bool names_average(std::string_view scheme);
 
 // Throws Error that lists the schemes and says what is wrong.

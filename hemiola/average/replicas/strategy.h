@@ -1,9 +1,11 @@
 // The interface between the averaging state machine and the individual schemes.
 //
-// A Strategy decides who averages with whom, when, and who waits for whom. Each node has one, which
+// Each worker trains its own copy of the model (its *replica*), whose floats are its *values*. A
+// Strategy decides who averages with whom, when, and who waits for whom. Each node has one, which
 // acts for all workers of that node. It sees the workers through a ReplicaGroup, and it sends
-// messages between workers even if they are on the same node. Messages from one node to another
-// arrive exactly once and in order, also when connections break.
+// messages between workers even if they are on the same node. It sends them by adding them to an
+// Outbox, which the event loop empties. Messages from one node to another arrive exactly once and
+// in order, also when connections break.
 //
 // For each worker the calls alternate until the worker runs out of data:
 //
@@ -46,8 +48,8 @@ class ReplicaGroup {
   float* mean() const { return replicas_.mean(); }
   std::span<const float> common_start() const { return replicas_.common_start(); }
 
-  // The momentum that the strategy saved before the last membership change, averaged over all
-  // nodes. Empty if there is none; see has_momentum().
+  // The momentum that the strategy saved before the membership (the set of nodes) last changed,
+  // averaged over all nodes. Empty if there is none; see has_momentum().
   std::span<const float> momentum() const { return replicas_.momentum(); }
   void save_momentum(std::span<const float> values) { replicas_.set_momentum(values); }
 
@@ -73,7 +75,7 @@ class ReplicaGroup {
   // weight that travels with the values) other than 1; see update_rows().
   // REQUIRES: waits(worker).
   void release(WorkerId worker, Outbox& out, double mass = 1);
-  // Lets the worker continue from its rows as they are, without copying.
+  // Lets the worker continue with the model that it has trained, without copying values() into it.
   // REQUIRES: mixes_during_steps() is false for the scheme.
   void release_unchanged(WorkerId worker, Outbox& out);
 
@@ -107,15 +109,16 @@ class Strategy {
   virtual ~Strategy() = default;
 
   // The worker has finished a step and is blocked. If mixes_during_steps() is true for the scheme,
-  // its changes have been added to its values. Otherwise they are only in its rows until the
-  // strategy calls Replica::collect_changes().
+  // its changes have been added to its values. Otherwise they are only in Replica::rows(), the
+  // memory in which it trains, until the strategy calls Replica::collect_changes().
   virtual void stepped(WorkerId worker, Instant now, Outbox& out) = 0;
   // The worker has no steps left in this pass.
   virtual void became_idle(WorkerId worker, Instant now, Outbox& out) = 0;
   // All workers of the job are idle; the next pass begins.
   virtual void all_idle() {}
-  // Under `merge` a pass ends with a round over all rows instead of a mean. Begins that round and
-  // returns true; has_merged() says when it is complete. All other schemes return false.
+  // Under the scheme `merge` (schemes/merging.h), a pass ends with a round that combines the nodes'
+  // changes to all rows, instead of with a mean. Begins that round and returns true; has_merged()
+  // says when it is complete. All other schemes return false.
   virtual bool merge_all(Outbox&) { return false; }
   virtual bool has_merged() const { return false; }
   virtual void on_message(const Envelope& message, Instant now, Outbox& out) = 0;
@@ -137,8 +140,9 @@ class Strategy {
   // Whom the worker waits for, as part of a sentence: "worker 3".
   virtual std::string waits_for(WorkerId) const = 0;
 
-  // The last call before the membership changes, while no worker runs. Adds the residuals of codecs
-  // to the values, and stores in the ReplicaGroup what the next strategy needs.
+  // The last call before the membership changes, while no worker runs. Adds the compression errors
+  // that have not been sent yet to the values, and stores in the ReplicaGroup what the next
+  // strategy needs.
   virtual void prepare_handover() {}
 
   // Lists the state that a checkpoint must hold in addition to the values. Called while all workers

@@ -1,12 +1,14 @@
-// The rule that decides when a round of `backup_workers` closes although not all workers are ready.
+// The rule that decides when a round of the scheme `backup_workers` (averaging among neighbours in
+// a graph that does not wait for slow ones) closes although not all workers are ready.
 //
 // In a round, each worker that has finished its step (is *ready*) averages its copy of the model
 // with its ready neighbours. Once the round is *closed*, no further worker joins it
 // (neighbour_rounds.h). Closing early avoids waiting for stragglers, but the copies converge only
 // if information keeps flowing between all workers. Rounds are therefore grouped into cycles. A
-// round closes as soon as both ends of a spanning-tree edge are ready that has not yet been used in
-// the cycle, and the cycle ends when every tree edge has been used. With n workers a cycle lasts at
-// most n - 1 rounds, and a worker misses at most 2 n - 4 consecutive rounds.
+// round closes as soon as there is an edge of a spanning tree that has not yet been used in the
+// cycle and whose two ends are ready. The cycle ends when every tree edge has been used. With n
+// workers a cycle lasts at most n - 1 rounds, and a worker misses at most 2 n - 4 consecutive
+// rounds.
 //
 // This is a decentralised form of the threshold rule DTUR (Xiong, Yan, Singh, Li, arXiv 2102.06280,
 // 2021). Each worker has its own TreeRule and knows only when its own edges were last used. It

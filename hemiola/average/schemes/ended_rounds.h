@@ -1,5 +1,6 @@
-// Termination detection for neighbour_rounds.h: lets a worker learn that all workers have finished
-// all rounds before a given one.
+// Termination detection for neighbour_rounds.h: when workers average with their neighbours in a
+// graph in numbered rounds, it lets a worker learn that all workers have finished all rounds before
+// a given one.
 //
 // A pass over the data may end only when no exchange is in flight, but each worker sees only its
 // neighbours. A worker that runs out of work therefore sends a query along a spanning tree. The
@@ -31,9 +32,11 @@ class EndedRounds {
   // Handles ask_ended or ended from another worker. Returns false if the message is invalid.
   bool on_note(uint32_t from, Kind kind, uint32_t round);
 
+  // The messages that this worker must send, since the last call.
   std::vector<Note> take_notes() { return std::exchange(notes_, {}); }
 
  private:
+  // The part of the tree that lies behind the edge to the neighbour `other`.
   struct Side {
     uint32_t other = 0;
     uint32_t ended = 0;     // all workers on that side have finished the rounds before this

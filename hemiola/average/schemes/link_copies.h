@@ -42,7 +42,7 @@ struct LinkBasis {
   std::vector<float> change, decoded;  // of the message that is being encoded
 };
 
-// Returns nullptr if the group uses no codec. REQUIRES: training has not begun.
+// Returns nullptr if the job uses no codec. REQUIRES: training has not begun.
 std::unique_ptr<LinkBasis> link_basis(ReplicaGroup& replica_group);
 
 // One end of the link between two workers. Takes no memory before the first message.
@@ -54,7 +54,8 @@ class LinkCopies {
   // Appends the next message for the peer to `out`, and applies it to this end's public copy.
   void encode(std::span<const float> values, Writer& out);
 
-  // Validates and decodes a message from the peer, and queues it for take().
+  // Validates and decodes a message from the peer, and queues it for take(). Returns why the
+  // message is invalid, or an empty string.
   [[nodiscard]] Refusal hold(std::span<const std::byte> message);
   // Adds the oldest held message to theirs(). REQUIRES: there is one.
   void take();

@@ -7,8 +7,8 @@
 //
 // Under the other schemes the replicas keep their differences. If a node leaves, each remaining
 // replica is shifted by the mean of all replicas minus the mean of the remaining ones, so that the
-// overall mean does not change. The momentum of the scheme outer(H) (mean_rounds.h) is averaged as
-// well.
+// overall mean does not change. The momentum of the outer optimiser of the scheme outer(H) (DiLoCo;
+// see mean_rounds.h) is averaged as well.
 #pragma once
 
 #include <span>
@@ -35,7 +35,7 @@ class MeanAtStart {
 
   // REQUIRES: the mean is complete.
   std::span<const float> mean() const { return std::span(sum_).first(values()); }
-  // On a node that stays: sets the replicas to the values with which they start the new membership.
+  // On a node that stays: sets the replicas to the values with which training continues.
   void give_to_replicas();
 
  private:

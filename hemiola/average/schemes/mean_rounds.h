@@ -7,7 +7,7 @@
 //
 // outer(H) treats the mean change since the last round as a gradient for Nesterov momentum
 // (Douillard et al., DiLoCo, 2023). With rate 1 and no momentum it equals local(H). With a codec,
-// too, the nodes average changes rather than values.
+// the nodes average changes rather than values under all three schemes.
 #pragma once
 
 #include <string>
@@ -28,7 +28,8 @@ class MeanRounds final : public Strategy {
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
   void became_idle(WorkerId worker, Instant now, Outbox& out) override;
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
-  // A third node's part of the last round may arrive after all workers are known to be idle.
+  // Messages of the last all-reduce may still be in flight when all workers are known to have run
+  // out of work.
   bool all_exchanges_complete() const override {
     return !reduction_.busy() && !reduction_.wanted();
   }
@@ -43,6 +44,7 @@ class MeanRounds final : public Strategy {
   void try_round(Outbox& out);
   void gather(std::span<const WorkerId> parts);
   void end_round(Outbox& out);
+  // Applies the outer optimiser to the mean change.
   void step_outside(std::span<float> change);
 
   std::unique_ptr<const Codec> codec_;  // nullptr: none
@@ -50,9 +52,9 @@ class MeanRounds final : public Strategy {
   std::vector<uint32_t> steps_;   // by local worker, since the last round
   std::vector<WorkerId> due_;     // workers that wait for the round
   std::vector<float> sum_;        // over local workers, of their values or changes
-  std::span<float> part_;         // this node's part of the current round
+  std::span<float> part_;         // this node's contribution to the current all-reduce
   std::vector<float> reference_;  // the last mean, if changes are averaged
-  std::vector<float> momentum_;   // outer
+  std::vector<float> momentum_;   // of the outer optimiser
 };
 
 }  // namespace hemiola

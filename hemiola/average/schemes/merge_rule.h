@@ -1,4 +1,5 @@
-// Combines the changes that several nodes have made to the same rows into one change.
+// Combines the changes that several nodes have made to the same rows of a parameter matrix (a
+// table) into one change. The scheme `merge` uses it (merging.h).
 //
 // The right result lies between the sum and the mean of the changes. If each node has moved a row
 // only a little, the changes should add up. If each node has already brought the row close to its

@@ -2,12 +2,14 @@
 // changes that they have made to it. It suits large sparse models, whose rows are used at very
 // different rates.
 //
-// The first node that has processed its quota of examples begins a round, and the others join as
-// soon as their current steps end. Nobody therefore waits for a slow node to fill its quota.
+// The first node that has processed its quota of examples begins a *round*, which is one such
+// exchange, and the others join as soon as their current steps end. Nobody therefore waits for a
+// slow node to fill its quota.
 //
 // Frequently used rows are merged more often (MergePlan::times). The busiest take part in every
 // round, others in every second, fourth, ... round, and all in the round that ends a pass over the
-// data. Every node derives the same lists of rows from the MergePlan, so messages contain no keys.
+// data. Every node derives the same lists of rows from the MergePlan, which the model provides, so
+// messages contain no keys.
 //
 // The rows of a round are cut into chunks, which are assigned to the nodes in turn. Each node sends
 // its changes of a chunk, as bf16, to the chunk's node and gets one combined change back
@@ -18,10 +20,10 @@
 // rate: half of the first pass's rounds fall in its first quarter, and the second pass has 0.4
 // times as many rounds.
 //
-// If the first table has an intercept (MergePlan::mean_example) and all predictions are too high,
-// each node lowers them through small changes to many rows. The sum of these changes would
-// overshoot more in every round, so the intercept cancels the excess effect of a merge on the mean
-// prediction.
+// If the first table (matrix of parameters) has an intercept (MergePlan::mean_example) and all
+// predictions are too high, each node lowers them through small changes to many rows. The sum of
+// these changes would overshoot more in every round, so the intercept cancels the excess effect of
+// a merge on the mean prediction.
 #pragma once
 
 #include <map>
@@ -38,7 +40,7 @@ namespace hemiola {
 
 class Merging final : public Strategy {
  public:
-  // REQUIRES: when workers start, the replica equals ReplicaSet::mean().
+  // REQUIRES: when workers start, the node's model (its replica) equals ReplicaSet::mean().
   explicit Merging(ReplicaGroup& replica_group);
 
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
@@ -48,7 +50,7 @@ class Merging final : public Strategy {
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
   bool all_exchanges_complete() const override { return open_ == 0 && !wanted(); }
   std::string waits_for(WorkerId worker) const override;
-  // The next membership begins with the mean of the nodes' models.
+  // When the set of nodes changes, training continues from the mean of the nodes' models.
   void prepare_handover() override {
     replica_group_.replica(replica_group_.local()[0]).collect_changes();
   }
@@ -107,7 +109,7 @@ class Merging final : public Strategy {
   uint32_t open_ = 0;       // its chunks that are not merged yet
   uint64_t done_ = 0;       // examples of this node since the last round
   uint64_t share_ = 0;      // the quota: examples after which it begins a round
-  uint32_t passes_ = 0;     // completed under this membership
+  uint32_t passes_ = 0;     // completed since the set of nodes last changed
   double in_pass_ = 0;      // when the round is expected, as a fraction of the pass
   std::vector<WorkerId> due_;
   // The changes received, by round and chunk, and then by node.

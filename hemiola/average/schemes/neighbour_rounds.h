@@ -38,7 +38,7 @@ namespace hemiola {
 // random graph of degree four. Throws Error for a directed graph.
 Graph mixing_graph(const ReplicaGroup& replica_group);
 
-// A round in which a worker took part, as this worker saw it.
+// One worker's record of a round in which it took part.
 struct MixRecord {
   uint32_t round = 0;
   uint32_t cycle = 0;  // the first round of its cycle (close_rule.h), as far as the worker knew
@@ -99,7 +99,7 @@ class NeighbourRounds final : public Strategy {
     uint32_t round = 0;
     uint32_t closed = 0;
     uint32_t closed_by_self = 0;  // the round after the last that this worker closed
-    uint32_t wanted = 0;          // when idle: all workers must finish the rounds before this
+    uint32_t wanted = 0;          // when out of work: all must finish the rounds before this
     bool ready = false;           // takes part in this round
     uint32_t missed = 0;          // rounds since it last took part
     Participation part;

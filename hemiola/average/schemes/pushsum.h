@@ -63,7 +63,7 @@ class PushSum final : public Strategy {
 
   // How many steps a message was behind the worker that got it. At most N.
   const StalenessHistogram& lateness() const { return lateness_; }
-  // Steps that the worker has pushed.
+  // The number of steps for which the worker has sent its shares.
   uint32_t steps(WorkerId worker) const { return member(worker).steps; }
 
   // The header of `push`, which is also the whole of the `done` that acknowledges it.
@@ -73,7 +73,7 @@ class PushSum final : public Strategy {
     uint32_t zero = 0;  // padding
     double mass = 0;
   };
-  // Pushes of this node's workers that are not acknowledged.
+  // The messages of this node's workers that have not been acknowledged.
   std::vector<Pushed> open() const;
   // Whether the worker has added the message that `from` sent in that step.
   bool has(WorkerId worker, WorkerId from, uint32_t step) const;

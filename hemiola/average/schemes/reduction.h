@@ -41,8 +41,9 @@ class Reduction {
   static constexpr size_t kShort = 24 << 10;
   static constexpr size_t kShortEncoded = 2 << 10;
 
-  // `lane` is a number in each message that distinguishes reductions that run at the same time.
-  // `codec` must outlive this object, or be nullptr for plain floats.
+  // `place` holds this node's number and the number of nodes. `lane` is a number in each message
+  // that distinguishes reductions that run at the same time. `codec` must outlive this object, or
+  // be nullptr for plain floats.
   Reduction(const Place& place, uint32_t lane, size_t floats, const Codec* codec = nullptr,
             uint64_t seed = 0);
 

@@ -1,7 +1,8 @@
 // Reads and writes one key of an etcd cluster, over the JSON gateway of API version 3.
 //
 // Source: etcd.io/docs/v3.4/dev-guide/api_grpc_gateway: POST /v3/kv/range, /v3/kv/txn,
-// /v3/lease/grant, /v3/lease/keepalive. Keys and values are in base64, 64-bit numbers are texts.
+// /v3/lease/grant, /v3/lease/keepalive. Keys and values are in base64, and 64-bit numbers are
+// strings.
 #pragma once
 
 #include <atomic>
@@ -23,7 +24,7 @@ namespace hemiola::net {
 // another may set *ended to cancel a call.
 class EtcdClient {
  public:
-  // Throws Error if the endpoints are no list of addresses.
+  // Throws Error if the endpoints are not a list of addresses.
   EtcdClient(const EtcdAccess& access, const std::atomic<bool>* ended);
   ~EtcdClient();
 
@@ -33,7 +34,8 @@ class EtcdClient {
   std::optional<bool> swap(const std::string& key, int64_t revision, const std::string& value,
                            int64_t lease);
 
-  // etcd deletes keys with this lease when nobody has renewed it for `lasts`.
+  // Creates a lease and returns its id. etcd deletes keys with this lease when nobody has renewed
+  // it for `lasts`.
   std::optional<int64_t> lease(std::chrono::seconds lasts);
   bool renew(int64_t lease);
 

@@ -16,7 +16,7 @@
 
 namespace hemiola::net {
 
-// For one thread, except wake().
+// Only one thread may use an EtcdWatch, except for wake().
 class EtcdWatch {
  public:
   EtcdWatch(const EtcdAccess& access, const std::string& key);
@@ -27,7 +27,7 @@ class EtcdWatch {
   // From any thread.
   void wake();
 
-  // True while a member reports changes.
+  // True while the watch is established with a member of the etcd cluster.
   bool holds() const { return holds_; }
 
  private:

@@ -1,7 +1,7 @@
 // The membership store (membership_store.h), which holds the list of a job's nodes, in etcd or in a
-// shared folder. It serves jobs that an external launcher has started, where no process of ours
-// outlives the nodes. The two differ only in how they provide a key with compare-and-swap and
-// leases (shared_key.h).
+// shared folder. It serves jobs that a system such as Slurm or Kubernetes has started, where no
+// process of Hemiola outlives the nodes. The two variants differ only in how they provide a key
+// with compare-and-swap and leases (shared_key.h).
 //
 // One key holds the membership in the form of encode_membership(), and is changed by
 // compare-and-swap on its revision. The key has a *lease*, which deletes it unless somebody renews
@@ -11,11 +11,12 @@
 //
 // Values are signed with the job's secret (membership_signer.h). A value that is not authentic is
 // treated like a missing key, because whoever can write the key can also delete it. In both cases
-// the store reports that it holds no membership, and the leader stores it again
-// (ClusterStateMachine::restore_membership). That repair is a proposal like any other, so only one
-// of several competing repairs and proposals succeeds. A process that may have missed a membership
-// reports the loss later than the others. This keeps a node that has been removed in the meantime
-// from restoring its outdated membership while the members are still running.
+// the store reports that it holds no membership, and the leader, the node that coordinates the job,
+// stores it again (ClusterStateMachine::restore_membership). That repair is a compare-and-swap like
+// any other proposal of a membership, so only one of several competing repairs and proposals
+// succeeds. A process that may have missed a membership reports the loss later than the others.
+// This keeps a node that has been removed in the meantime from restoring its outdated membership
+// while the members are still running.
 #pragma once
 
 #include <cstdint>
@@ -29,11 +30,12 @@
 
 namespace hemiola::net {
 
+// Where the store is, and how this process identifies itself to it.
 struct ExternalStorePlace {
   EtcdAccess etcd;
   std::string folder;       // used if `etcd` has no endpoints
   MembershipSigner signer;  // also names the key
-  uint64_t instance = 0;    // of this process, as in Member::instance
+  uint64_t instance = 0;    // tells this process from others that were the same node
 };
 
 // A membership expires this long after its last process has failed. This is shorter than the time
@@ -43,8 +45,8 @@ inline constexpr int kMembershipLeaseSeconds = 40;
 // Throws Error as check_etcd_access() does.
 std::unique_ptr<MembershipStore> external_membership_store(const ExternalStorePlace& place);
 
-// Reads the key once. Returns nullopt if the store does not answer, and a membership of generation
-// 0 if there is no authentic one.
+// Reads the key once. Returns nullopt if the store does not answer, and a membership whose
+// generation (sequence number) is 0 if there is no authentic one.
 std::optional<Membership> membership_stored_in(const ExternalStorePlace& place);
 
 // Waits for an answer. Returns an error message if none comes within `within_s`. Throws

@@ -1,6 +1,7 @@
-// The serving end of the Unix socket at which nodes reach the launcher's membership store
-// (membership_service_at() in membership_store.h). It only carries messages. Its owner decides on
-// the proposals, or passes them on to the process that does.
+// The serving end of the Unix socket at which nodes read the *membership*, the list of the job's
+// nodes, and propose new ones (membership_service_at() in membership_store.h). This class only
+// carries messages. The code that uses it decides on the proposals, or passes them on to the
+// process that does.
 #pragma once
 
 #include <poll.h>
@@ -16,7 +17,8 @@
 
 namespace hemiola::net {
 
-// The store's compare-and-swap: whether the proposal may replace the stored membership.
+// The store's compare-and-swap: whether the proposal may replace the stored membership. The
+// generation is the sequence number of a membership.
 inline bool replaces(const Outbox::Proposal& proposal, const Membership& stored) {
   return proposal.after == stored.generation && proposal.membership.generation > proposal.after;
 }

@@ -31,7 +31,8 @@ class MembershipSigner {
   MembershipSigner(const std::string& job, const std::string& secret,
                    const std::string& rendezvous);
 
-  // hemiola/JOB/RUN/view. RUN differs between runs that differ in their secret or rendezvous.
+  // The name of the key, hemiola/JOB/RUN/view. RUN differs between runs that differ in their secret
+  // or in their rendezvous, the address at which node 0 listens.
   const std::string& key() const { return key_; }
 
   // The value to write directly over `replaced`. REQUIRES: that entry exists, because the revision

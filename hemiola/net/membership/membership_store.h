@@ -7,8 +7,9 @@
 // wins, and a node that cannot reach the store cannot form a membership. The store is needed only
 // when nodes join, leave or fail; otherwise training continues without it.
 //
-// This file has the interface, and the implementation that Hemiola's launcher provides on a Unix
-// socket. external_store.h has the one in etcd or in a shared folder.
+// This file has the interface, and the implementation that Hemiola's launcher (the process that
+// starts the nodes) provides on a Unix socket. external_store.h has the one in etcd or in a shared
+// folder.
 #pragma once
 
 #include <functional>
@@ -26,13 +27,14 @@ class MembershipStore {
  public:
   virtual ~MembershipStore() = default;
 
-  // The store's own thread calls `tell`. Call it once.
+  // Connects to the store. A separate thread then passes the events above to `tell`. Call this
+  // once.
   virtual void start(std::function<void(Event)> tell) = 0;
   // From any thread; does not block. A proposal is lost if the store cannot be reached.
   virtual void propose(Outbox::Proposal proposal) = 0;
-  // Every node calls this when it exits because the job is over. The leader exits last, and then
-  // records in the store that the job is over (Membership::over), and whether it was `finished`.
-  // This blocks only briefly.
+  // Every node calls this when it exits because the job is over. The node that leads the job exits
+  // last, and then records in the store that the job is over (Membership::over), and whether it was
+  // `finished`. This blocks only briefly.
   virtual void job_over(NodeId /*self*/, bool /*finished*/) {}
 };
 

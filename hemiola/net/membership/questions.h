@@ -28,6 +28,7 @@ class Questions {
 };
 
 // Returns nullopt if nobody listens at `path`, and an empty string if no answer came in time.
+// The client's side: sends `question` and returns the answer.
 std::optional<std::string> ask(const std::string& path, const std::string& question);
 
 }  // namespace hemiola::net

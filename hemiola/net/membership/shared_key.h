@@ -1,5 +1,5 @@
 // One value that processes on several machines read, and replace by compare-and-swap. This is all
-// that the external membership store (external_store.h) needs from etcd or from a shared folder.
+// that external_store.h needs from etcd or from a shared folder to store the list of a job's nodes.
 #pragma once
 
 #include <chrono>
@@ -28,7 +28,8 @@ class SharedKey {
   // Compare-and-swap: writes if the key still has this revision, and returns whether it did.
   virtual std::optional<bool> swap(int64_t revision, const std::string& value, int64_t lease) = 0;
 
-  // A value that is written with this lease disappears when nobody has renewed it for `lasts`.
+  // Creates a lease and returns its id. A value that is written with this lease disappears when
+  // nobody has renewed it for `lasts`.
   virtual std::optional<int64_t> lease(std::chrono::seconds lasts) = 0;
   virtual void renew(int64_t lease) = 0;
 

@@ -1,7 +1,8 @@
-// Posts one worker's calls to the tables' state machine, and counts the time that it waits.
+// Posts one worker's requests (calls.h) to the state machine that runs the tables' protocol in the
+// node's event loop, and counts the time that it waits.
 //
-// A worker need not wait for most calls, so a few of each kind may be in flight. They are reused,
-// because their lists are long.
+// A worker need not wait for most calls, so a few of each kind may be in flight. The call objects
+// are reused, because they hold long lists that would be expensive to allocate.
 #pragma once
 
 #include <deque>
@@ -19,18 +20,22 @@ class CallPoster {
  public:
   // `stats` has an element for each table.
   CallPoster(TableSet& tables, WorkerPort& port, std::vector<TableStats>& stats);
-  // Waits for the calls in flight, and leaves what they have not delivered in the TableSet.
+  // Waits for the calls in flight, and stores the updates that they have not delivered in the
+  // TableSet, which outlives a change of the membership.
   ~CallPoster();
 
   WorkerId worker() const { return port_.worker(); }
 
-  // These return a call to fill and post(). They may wait for an earlier one.
+  // These return a call to fill and post(). They may wait for an earlier one. A push carries
+  // updates, a flush passes on rows that were changed in place, and an intend announces rows that
+  // will be used soon.
   PushCall& next_push(TableId table);
   FlushCall& next_flush();
   IntendCall& next_intend();
+  // `clock` is the worker's clock: the number of steps that it has completed.
   void post(TableCall& call, Clock clock);
 
-  // The time counts as `kind` in the statistics of this table.
+  // Waits for the call, and adds the waiting time to the field `kind` of this table's statistics.
   void wait(TableCall& call, TableId table, Duration TableStats::*kind);
   // Returns when the cached copies contain this worker's pushes.
   void wait_for_pushes();

@@ -1,5 +1,7 @@
-// A worker's access to a rotated table (rotation/rotation.h). A step uses only a few partitions, so
-// every access is a call to the event loop, which knows where they are.
+// A worker's access to a *rotated* table: one whose few large partitions move as a whole to the
+// node that needs them next, as in DSGD (rotation/rotation.h). Each key names a partition. A step
+// uses only a few partitions, so every access is a call to the event loop, which knows where they
+// are. table_access.h describes the methods.
 #pragma once
 
 #include "hemiola/table/access/table_access.h"
@@ -15,7 +17,9 @@ class RotatedAccess final : public TableAccess {
             OptimizerStep step) override;
   void rows(ReadTime time, std::span<const Key> keys, Access access,
             std::span<float*> out) override;
+  // Sets out[i] to 1 if this node currently owns partition keys[i], and otherwise to 0.
   void here(ReadTime time, std::span<const Key> keys, std::span<uint8_t> out) override;
+  // Returns the keys to prefetch, which are all of `keys` without repetitions.
   std::vector<Key> keys_to_announce(std::span<const Key> keys) override;
   void give_up_rows(RowUses&) override { holds_rows_ = false; }
   bool holds_rows() const override { return holds_rows_; }

@@ -1,8 +1,9 @@
 // A worker's access to a table whose rows are cached one by one (row_service.h).
 //
-// The worker looks for each row in the node's own partitions, and then in the cache. Only the rest
-// goes into a call to the event loop. It applies its pushes to the node's own rows itself, so the
-// workers of a node do all that in parallel.
+// The worker looks for each row in the partitions that its node owns, and then in the node's cache.
+// It asks the event loop only for the remaining rows. The worker also applies its pushes to the
+// node's own rows itself, so the workers of a node do all this in parallel. table_access.h
+// describes the public methods.
 #pragma once
 
 #include "hemiola/table/access/table_access.h"
@@ -28,9 +29,11 @@ class RowAccess final : public TableAccess {
   }
 
  private:
-  // Workers use the rows of this partition where they lie.
+  // Workers use the rows of this partition directly in the owner's storage, and not through the
+  // cache.
   bool is_in_place(uint32_t partition) const { return in_place_[partition] != 0; }
-  // Somebody must be told when this worker changes a row of this node.
+  // Whether the event loop must be told when this worker changes a row that this node owns, so that
+  // it can update the backup and other nodes' copies.
   bool reports_changes() const {
     return tables_.place().nodes > 1 && (tables_.has_backups || table_.policy.has_subscriptions());
   }

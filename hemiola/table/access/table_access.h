@@ -1,6 +1,6 @@
-// The part of a worker's Client that belongs to one table. It runs in the worker's thread, and does
-// as much as it can without the node's event loop. Its methods are those of Client, with keys and
-// lengths already checked.
+// The part of a worker's parameter server Client (client.h) that belongs to one table. It runs in
+// the worker's thread, and does as much as it can without the node's event loop. Its methods are
+// those of Client, with keys and lengths already checked.
 #pragma once
 
 #include <memory>
@@ -13,7 +13,8 @@
 
 namespace hemiola::table {
 
-// When a worker reads.
+// The logical time of a read: the worker's clock (the number of steps that it has completed), and
+// how fresh the staleness bound requires the rows to be.
 struct ReadTime {
   Clock clock;
   Clock needed;  // rows must contain all updates of earlier clocks
@@ -26,12 +27,16 @@ class TableAccess {
   virtual void pull(ReadTime time, std::span<const Key> keys, std::span<float> out) = 0;
   virtual void push(ReadTime time, std::span<const Key> keys, std::span<const float> updates,
                     OptimizerStep step) = 0;
+  // Returns pointers to the rows, so that the worker can use them in place.
   virtual void rows(ReadTime time, std::span<const Key> keys, Access access,
                     std::span<float*> out) = 0;
+  // Sets out[i] to 1 if the row of keys[i] can be used without waiting, and otherwise to 0.
   virtual void here(ReadTime time, std::span<const Key> keys, std::span<uint8_t> out) = 0;
-  // The keys of an intent that the state machine has to know about.
+  // The worker has announced that it will use `keys` soon. Returns those that the event loop has to
+  // know about, for example to prefetch them.
   virtual std::vector<Key> keys_to_announce(std::span<const Key> keys) = 0;
-  // Moves the record of the pointers that the worker has held into `uses`, which is empty.
+  // Ends the worker's use of the pointers from rows(), and moves the list of these rows into
+  // `uses`, which must be empty.
   virtual void give_up_rows(RowUses& uses) = 0;
   virtual bool holds_rows() const = 0;
 

@@ -1,11 +1,15 @@
-// Decides which copies a cache keeps.
+// Decides which copies of other nodes' rows a node keeps in its cache.
 //
-// A copy is dropped when it is no longer of use: a temporary copy after its steps, and a
-// subscription when nobody wants the row or it is refreshed again and again without being read.
-// When the cache exceeds its budget, the CLOCK algorithm evicts copies that were not used lately.
-// A copy's unsent changes go to the owner first, so dropping it costs only a later fetch.
+// A copy is dropped when it is no longer of use: a temporary copy after the steps for which it was
+// fetched, and a *subscription* (a copy that the owner keeps fresh) when no worker wants the row or
+// it is refreshed repeatedly without being read. When the cache exceeds its budget, the CLOCK
+// algorithm evicts copies that were not used lately. A copy's unsent changes go to the owner first,
+// so dropping it costs only a later fetch.
 //
-// Time is counted in ticks of all workers that use the cache.
+// Time is counted in ticks (ends of steps), summed over all workers that use the cache.
+//
+// A *lease* is a subscription whose holder is the only one to use the row, and may therefore delay
+// its changes.
 #pragma once
 
 #include <map>
@@ -24,7 +28,7 @@ class CacheEvictor {
   CacheEvictor(Context& context, NodeTable& table, RowCache& cache, UpdateSender& sender,
                const WantedRows& wanted);
 
-  // A temporary copy is needed for so many clocks from now.
+  // Keeps the temporary copy in this slot of the cache for the next `clocks` steps.
   void keep_for(uint32_t slot, int64_t clocks);
   // Drops the copy as soon as possible, unless there is a reason to keep it.
   void review(uint32_t slot);

@@ -1,5 +1,10 @@
-// What the consistency model and the placement of a table mean for its cached copies. All of them
-// use the same protocol, and differ only in the answers below.
+// Decides how a table's rows are cached, given its consistency model (options/staleness.h) and its
+// placement, the policy for which nodes hold which rows (options/placement.h). All combinations use
+// the same protocol, and differ only in the answers below.
+//
+// A cached copy is *temporary* (the owner does not track it), a *subscription* (the owner keeps it
+// fresh), or a *lease* (the only subscription, whose holder may delay its changes). An *intent* is
+// a worker's announcement that it will use certain rows soon.
 #pragma once
 
 #include "hemiola/table/messages.h"
@@ -20,6 +25,7 @@ class CachePolicy {
   bool replicates_all() const {
     return placement_.kind == Placement::Kind::replicate && placement_.hot == Placement::kAll;
   }
+  // Every node keeps copies of the rows that it uses most, but not of all rows.
   bool has_hot_rows() const { return placement_.replicates() && !replicates_all(); }
   bool leases() const { return placement_.moves(); }
   // Subscriptions end with the intents that caused them.
@@ -33,23 +39,24 @@ class CachePolicy {
     return eager ? CopyMode::subscription : CopyMode::temporary;
   }
   // For an announced row. In a table that exceeds the cache most rows are evicted before their next
-  // use, so ssp fetches them for one step and spares their owners the directory.
+  // use, so SSP fetches them for one step only, and their owners need not track subscribers.
   CopyMode mode_on_intent() const {
     if (leases()) return CopyMode::lease;
     const bool subscribes = placement_.adapts() || rule_.push || (rule_.bound > 0 && fits_);
     return subscribes ? CopyMode::subscription : CopyMode::temporary;
   }
   bool has_subscriptions() const { return mode_on_intent() != CopyMode::temporary; }
-  // A temporary copy that is requested earlier than this would be too stale when it is used.
+  // How many clocks (steps) ahead a row may be requested. A temporary copy that is requested
+  // earlier would be too stale when it is used.
   int32_t longest_lead() const { return has_subscriptions() ? INT32_MAX : rule_.bound; }
 
-  // For how many clocks a temporary copy is kept; 0: until it is evicted. Under a lossy coding,
-  // dropping a copy costs a message with its rounding errors.
+  // For how many clocks a temporary copy is kept; 0: until it is evicted. Under lossy compression
+  // copies are kept, because dropping one costs a message with its accumulated rounding errors.
   int32_t lifetime_of_temporary() const {
     if (placement_.adapts()) return 1;
     return fits_ || lossy_ ? 0 : rule_.bound + 1;
   }
-  // Workers' changes of copies may wait for a few ticks, so that repeated changes travel together.
+  // Workers' changes of copies may wait for a few steps, so that repeated changes travel together.
   bool gathers_changes() const { return placement_.adapts() && !rule_.bounded(); }
 
  private:

@@ -1,4 +1,5 @@
-// Finds the rows that this node uses so often that it should always have a copy of them.
+// Finds the *hot* rows: those that this node uses so often that it should always have a copy of
+// them.
 //
 // Counting every key would take memory in proportion to the table. This class uses the frequent
 // items algorithm of Misra and Gries instead: it has a fixed number of counters, and when they are
@@ -20,9 +21,11 @@ class HotRows {
   HotRows(uint32_t wanted, size_t limit);
 
   void count(std::span<const Key> keys);
+  // Reports that a training step, also called a clock, has ended.
   void tick() { ++clocks_; }
   bool is_hot(Key key) const { return hot_.find(key) != KeyIndex::kAbsent; }
 
+  // The rows that have become hot, and those that are no longer hot.
   struct Change {
     std::vector<Key> hot;
     std::vector<Key> cold;
@@ -36,6 +39,7 @@ class HotRows {
   static constexpr double kHotShare = 0.02;
   static constexpr double kColdShare = 0.005;
 
+  // Lowers all counters, and forgets those that reach zero.
   void lower_counts(uint32_t subtrahend, uint32_t divisor);
 
   const bool by_threshold_;

@@ -2,9 +2,11 @@
 //
 // Fetching a row too late makes a worker wait, and fetching it too early takes it from other nodes
 // or keeps a copy fresh for nothing. Workers may therefore announce rows as early as they like, and
-// this class decides when to act. An intent is active from shortly before its first clock until its
-// last. The lead is the number of clocks that the worker passes in two round trips, with 99.99 %
-// confidence (Renz-Wieland et al., CIKM 2023).
+// this class decides when to act. Time is measured by the worker's clock, the number of steps that
+// it has completed. An intent is *active*, which means that its rows are fetched and kept, from
+// shortly before its first clock until its last. This head start, the *lead*, is the number of
+// clocks that the worker passes in two network round trips, with 99.99 % confidence (Renz-Wieland
+// et al., CIKM 2023).
 #pragma once
 
 #include <map>
@@ -54,6 +56,7 @@ class Intents {
     ByClock active;  // by last clock
   };
 
+  // Removes and returns the intents up to and including `clock`.
   static std::vector<Intent> take_through(ByClock& intents, int64_t clock);
   size_t local(WorkerId worker) const { return worker.value - first_worker_.value; }
 

@@ -1,10 +1,11 @@
-// The pushes that this node has sent to one table, until their owners report them safe.
+// A log of the pushes (batches of row updates) that this node has sent for one table. A push is
+// kept until the owners of its rows report it *safe*: all their backups contain it too.
 //
 // The log has two uses. If an owner fails, its backup may lack the latest pushes, so they are sent
 // again. And a row that arrives from its owner may lack our pushes that were still in flight, so
 // they are applied to it once more, which lets a worker read its own writes.
 //
-// Pushes are numbered from 1, through all generations.
+// Pushes are numbered from 1, and the numbers continue across changes of the membership.
 #pragma once
 
 #include <deque>
@@ -15,7 +16,8 @@
 
 namespace hemiola::table {
 
-// A record in a push. The records of one row form a list, from the latest to the earliest.
+// Refers to a *record*, the update of one row, in a push. The records of one row form a list, from
+// the latest to the earliest.
 struct RecordRef {
   uint64_t push = 0;  // 0: none
   uint32_t index = 0;
@@ -44,12 +46,12 @@ class PushLog {
   bool is_received_through(uint64_t number) const { return number < first_not_received_; }
   bool is_safe_through(uint64_t number) const { return number < first_; }
 
-  size_t bytes() const { return bytes_; }  // that are not safe
-  // The owner that has the most of these.
+  size_t bytes() const { return bytes_; }  // of the pushes that are not safe yet
+  // The owner to which most of those bytes were sent.
   NodeId slowest_owner() const;
 
-  // Forgets where the pushes were sent. The caller then reports each push with sent() again, and
-  // ends with trim().
+  // Called after a change of the membership. Forgets where the pushes were sent. The caller then
+  // reports each push with sent() again, and ends with trim().
   void begin_generation(uint32_t nodes);
   std::deque<Push>& pushes_to_resend() { return pushes_; }
   // Drops the oldest pushes, as far as no owner has to confirm them any more.

@@ -6,7 +6,12 @@
 //
 // Thread safety: only the event loop changes the index and the entries, under the exclusive lock if
 // the change concerns what workers read: the index, `state`, `complete` and the rounds. Workers
-// take the shared lock once for a list of keys. Values are protected by latches.
+// take the shared lock once for a list of keys. Values are protected by latches, which are
+// short-lived locks on rows.
+//
+// An entry is *temporary* (the owner does not track it), *subscribed* (the owner refreshes it, in
+// batches called *rounds*), or *leased* (this node is the only subscriber, and may delay its
+// changes). A clock is a number of completed training steps.
 #pragma once
 
 #include <atomic>
@@ -31,9 +36,9 @@ struct alignas(16) CacheEntry {
 
   Key key;
   RecordRef last_push;     // this node's last update of the row since the entry was made
-  int64_t keep_until = 0;  // in ticks of the node's workers (CacheEvictor)
+  int64_t keep_until = 0;  // in steps of all the node's workers (CacheEvictor)
   Clock complete;          // it contains all updates of earlier clocks
-  Clock requested;         // the highest `needed` of the pulls in flight
+  Clock requested;         // the highest PullHead::needed of the pulls in flight
   NodeId owner;
   uint32_t pulls_in_flight = 0;
   std::atomic<uint32_t> pins{0};
@@ -41,10 +46,10 @@ struct alignas(16) CacheEntry {
   State state = State::free;
   bool has_value = false;
   bool dirty = false;        // it may have unsent changes, and is listed in the UpdateSender
-  bool announced = false;    // it was fetched for an intent, so its next use will be announced too
+  bool announced = false;    // it was prefetched, so its next use will be announced ahead too
   bool subscribing = false;  // a subscription or a lease has been requested
   uint8_t unused_refreshes = 0;
-  float residual = 0;  // the largest rounding error that a lossy coding has left unsent
+  float residual = 0;  // the largest rounding error that lossy compression has left unsent
 
   bool is_subscribed() const { return state >= State::subscribed; }
   bool is_busy() const { return pulls_in_flight > 0 || pins.load(std::memory_order_acquire) > 0; }
@@ -54,7 +59,8 @@ class RowCache {
  public:
   static constexpr uint32_t kNoSlot = KeyIndex::kAbsent;
 
-  // What a copy costs: its floats, its entry, the index, and the entry in its owner's directory.
+  // What a copy costs: its floats, its entry, the index, and the entry in its owner's list of
+  // subscribers.
   static size_t bytes_per_row(uint32_t row_length, bool with_base);
 
   RowCache(uint32_t row_length, bool with_base, size_t capacity, uint32_t nodes);
@@ -78,7 +84,8 @@ class RowCache {
   }
   float* value(uint32_t slot) const { return reinterpret_cast<float*>(&entry(slot) + 1); }
   float* base(uint32_t slot) const { return value(slot) + stride_ / 2; }
-  // In a loop over `slots`, at position `i`.
+  // Call this at position `i` of a loop over `slots`. It loads a later entry into the processor's
+  // cache.
   [[gnu::always_inline]] void prefetch_ahead(std::span<const uint32_t> slots, size_t i) const {
     if (i + kPrefetchDistance >= slots.size() || slots[i + kPrefetchDistance] == kNoSlot) return;
     __builtin_prefetch(&entry(slots[i + kPrefetchDistance]));
@@ -92,7 +99,8 @@ class RowCache {
   }
   [[gnu::always_inline]] void prefetch_key(Key key) const { index_.prefetch(key); }
 
-  // The clock through which a copy is complete. The owner's last round counts for subscriptions.
+  // The copy contains all updates of clocks below the result. For a subscription, the owner's last
+  // round of refreshes also counts.
   Clock complete(const CacheEntry& copy) const {
     return copy.is_subscribed() ? std::max(copy.complete, rounds_[copy.owner.value])
                                 : copy.complete;

@@ -1,10 +1,13 @@
-// Asks owners for copies of their rows, and puts the rows that arrive into the cache.
+// Sends pulls (requests for copies of rows) to the nodes that own the rows, and puts the rows that
+// arrive into the cache.
 //
 // An arriving row must not undo this node's own updates. The pushes that were still in flight when
 // the owner sent it are replayed, and the unsent difference between the copy's value and its base
-// is kept. Rows from one owner arrive in the order in which it read them, so reads never go back.
+// (the value before the local changes) is kept. Rows from one owner arrive in the order in which it
+// read them, so a read never returns an older value than an earlier read did.
 //
-// No deadlock: a worker only ever waits for a pull that needs a clock which it has reached itself.
+// A pull waits at the owner until the rows contain all updates before a given clock (a count of
+// steps). This cannot deadlock, because a worker only waits for a clock that it has reached itself.
 // The slowest worker of the job can therefore always continue.
 #pragma once
 
@@ -23,15 +26,19 @@ class RowFetcher {
   RowFetcher(Context& context, NodeTable& table, uint32_t cache_number, UpdateSender& sender,
              CacheEvictor& evictor, const WantedRows& wanted, Intents& intents);
 
-  // Pins the rows for the worker, and counts those that it has to wait for in `call.missing`.
+  // Pins the rows for the worker, which protects them from eviction, and counts those that it has
+  // to wait for in `call.missing`.
   void fetch(FetchCall& call);
-  // Requests other nodes' rows that will be used for `clocks` from now. Temporary copies will be
-  // complete through `needed`. It stops early if too much of the cache is waiting for rows.
+  // Requests other nodes' rows that will be used for `clocks` from now. Temporary copies will
+  // contain all updates of clocks below `needed`. It stops early if too much of the cache is
+  // waiting for rows.
   void prefetch(std::span<const Key> keys, CopyMode mode, Clock needed, int64_t clocks);
-  // A worker has ticked: owners that keep copies fresh may send another round.
+  // Called when a worker has ended a step. Gives the owners that keep copies fresh a *credit*: the
+  // permission to send one more *round*, or batch, of refreshed rows.
   void send_credits();
 
-  // These take messages of an owner. False: unreadable.
+  // These handle an owner's messages (messages.h): rows, the end of a round, and a grant of leases
+  // (the right to delay changes of these rows). on_rows() returns false for a malformed message.
   bool on_rows(NodeId owner, const RowsHead& head, std::span<const std::byte> rows);
   void on_round(NodeId owner, Clock complete);
   void on_grant(std::span<const Key> keys);
@@ -68,7 +75,8 @@ class RowFetcher {
   std::vector<Draft> drafts_;  // by owner
   std::vector<NodeId> drafted_;
   uint32_t last_request_ = 0;
-  // Under static a pull is answered as a whole and without keys. These are its slots.
+  // Under the placement "static" a pull is answered as a whole and without keys. This holds the
+  // cache slots of each such pull, by the number of the request.
   std::unordered_map<uint32_t, std::vector<uint32_t>> pulls_;
   size_t rows_in_flight_ = 0;
   std::vector<std::vector<Waiting>> waiting_;  // by owner

@@ -2,12 +2,13 @@
 //
 // Updates come in two ways. Client::push() passes them explicitly, and they are sent at once and
 // also applied to the cached copy. Or workers change a copy in place, and the difference between
-// its value and its base, the value before these changes, is sent when their step ends. The changes
-// of a leased row wait until the lease ends or write_back() is called.
+// its value and its base, the value before these changes, is sent when their step ends. If this
+// node holds the row's *lease*, the right to change it without telling the owner, the changes wait
+// until the lease ends or write_back() is called.
 //
 // Every push is logged. Each copy knows the logged records of its row, so those that an arriving
-// row lacks can be replayed. A pull travels behind all earlier pushes, so an evicted copy needs no
-// such list.
+// row lacks can be replayed. A pull reaches the owner after all earlier pushes, so an evicted copy
+// needs no such list.
 #pragma once
 
 #include <optional>
@@ -23,10 +24,12 @@ class UpdateSender {
  public:
   UpdateSender(Context& context, NodeTable& table, RowCache& cache);
 
-  // The following calls collect records, and finish() sends them. Call it before any other message
-  // about these rows is sent, and before the state machine returns from the current event.
+  // The following calls collect records (updates of single rows), and finish() sends them. Call it
+  // before any other message about these rows is sent, and before the state machine returns from
+  // the current event.
 
-  // Under `bsp strict`, owners apply updates in the order of their clocks and workers.
+  // Names the worker and the clock (its step number) of the following updates. Under `bsp strict`,
+  // the reproducible mode, owners apply updates in that order.
   void set_author(WorkerId worker, Clock clock) { worker_ = worker, clock_ = clock; }
   void push(const RemoteUpdates& updates);
   // A worker may have changed these copies in place.
@@ -34,10 +37,12 @@ class UpdateSender {
   // At the end of a step: sends the changes of copies that are not leased, unless the CachePolicy
   // lets them accumulate for a few more steps.
   void send_due();
+  // Sends the changes of copies that are not leased, without letting them accumulate.
   void send_unleased();
   // Sends the changes of all dirty copies.
   void write_back();
-  // The same as floats, together with what a lossy coding has left out earlier.
+  // Like write_back(), but without compression, and including what lossy compression has left out
+  // of earlier sends.
   void write_back_exactly();
   // In addition sends the changes of copies that are not marked dirty yet, because their workers
   // were stopped in the middle of a step.

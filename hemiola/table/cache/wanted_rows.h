@@ -1,5 +1,9 @@
-// The rows of one table that this node's workers will use soon, or use all the time. Under the
-// placements that adapt, this decides which copies and leases the node keeps.
+// The rows of one table that this node's workers will use soon, or use all the time. Under every
+// placement but "static" (options/placement.h), this decides which cached copies the node keeps,
+// and which leases (rights to change a row without telling its owner).
+//
+// A row is wanted while an *intent*, a worker's announcement of its use, is active (intents.h), or
+// while it is *hot*, that is, among the most used rows (hot_rows.h).
 #pragma once
 
 #include <optional>
@@ -32,7 +36,7 @@ class WantedRows {
 
   bool is_hot(Key key) const { return hot_rows && hot_rows->is_hot(key); }
   bool is_wanted(Key key) const { return intents_.find(key) != KeyIndex::kAbsent || is_hot(key); }
-  // This node keeps using the row even if another one wants it, so that one gets no lease.
+  // This node keeps using the row even if another one wants it, so the other node gets no lease.
   bool must_share(Key key) const { return shares_ ? is_wanted(key) : is_hot(key); }
 
   std::optional<HotRows> hot_rows;

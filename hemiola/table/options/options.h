@@ -1,9 +1,9 @@
 // The options of one distributed table: its shape, how stale a read may be (staleness.h), where its
 // rows live (placement.h), and how they are compressed. All nodes must use the same options.
 //
-// Under rotation the engine moves whole partitions of a table instead of single rows. It does so by
-// storing each partition as one long row of a physical table, and TableOptions::rotated describes
-// how such a row maps to the rows of the model.
+// Under *rotation* (as in DSGD) the engine moves whole partitions of a table to the node that needs
+// them, instead of single rows. It does so by storing each partition as one long row of a physical
+// table, and TableOptions::rotated describes how such a row maps to the rows of the model.
 #pragma once
 
 #include <optional>
@@ -28,12 +28,12 @@ enum class Sabotage : uint8_t {
   applied_twice,       // some pushes are applied twice
   acked_but_lost,      // some pushes are acknowledged but not applied
   residual_forgotten,  // the part of an update that a lossy coding drops is never sent
-  // Leases and rotation:
+  // Leases (a node's right to change a row without telling its owner) and rotation:
   recall_skipped,    // the owner serves a leased row, and leases it again, without recalling it
   write_back_lost,   // a holder gives up a row without sending its changes
   write_back_twice,  // a holder sends the changes of a recalled row twice
   never_released,    // copies that nobody wants are never dropped
-  // Recovery:
+  // Recovery (a push is safe when the backups contain it):
   backup_skipped,        // changed rows are not sent to their backup, but reported safe
   resent_push_repeated,  // a partition applies resent pushes that it already contains
   resend_skipped,        // pushes that were not safe are not sent again
@@ -47,11 +47,11 @@ struct TableOptions {
   StalenessRule staleness;
   Placement placement;
 
-  // true: a thread latches a row to change it, so no change is lost. false: no latches; when two
+  // true: a thread locks a row to change it, so no change is lost. false: no locks; when two
   // threads change the same float at once, one change may be lost (Hogwild).
   bool exact = true;
 
-  // How updates and fetched rows are packed. Strict staleness allows floats only.
+  // How updates and fetched rows are compressed. `bsp strict` allows only uncompressed floats.
   RowCoding coding;
 
   // The least time between two backups of changed rows, so that repeated changes of a row travel
@@ -59,8 +59,9 @@ struct TableOptions {
   // static. Keep it short: nodes that change a hot row without seeing each other's changes
   // overshoot.
   Duration pace = milliseconds(10);
-  // After a change of the membership, workers wait until a table of up to this size is balanced
-  // and backed up. The partitions of a larger table are copied while they train.
+  // After a change of the membership, workers wait until a table of up to this size is spread
+  // evenly over the nodes and backed up. The partitions of a larger table are copied while they
+  // train.
   size_t large_bytes = size_t{16} << 20;
   Sabotage sabotage = Sabotage::none;
 

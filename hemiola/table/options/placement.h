@@ -1,9 +1,10 @@
-// Placement: which node owns a row, which nodes hold copies of it, and when that changes.
+// Placement: which nodes besides its owner hold a row, and for how long.
 //
 // A remote access costs far more than a local one, and the best remedy depends on how a model uses
 // its rows. All placements share one mechanism. A row has exactly one owner. A node announces which
-// rows it will use (intents.h), and then either becomes their owner or gets copies that are kept
-// fresh while the intent lasts:
+// rows it will use, which is called an *intent* (cache/intents.h), and then either gets copies
+// that are kept fresh while the intent lasts, or the rows *move* to it. A move is a lease: the node
+// changes the row as if it were its own, until the owner recalls it for another user.
 //
 //   static      the key determines the owner; copies stay fresh while they are used
 //   relocate    a row moves to the node that announced it last (Lapse)
@@ -29,15 +30,16 @@ struct Placement {
   static constexpr uint32_t kCounted = 0;
 
   Kind kind = Kind::fixed;
-  // replicate, nups: how many rows every node holds; kCounted: those used far more than others.
+  // replicate, nups: how many of the most used rows every node holds. With kCounted, it holds those
+  // that are used far more often than the others.
   uint32_t hot = kCounted;
 
-  // Rows may change their owner.
+  // Rows may move to the nodes that use them.
   bool moves() const { return adapts() && kind != Kind::replicate; }
   bool rotates() const { return kind == Kind::rotate; }
   // Every node holds some of the rows.
   bool replicates() const { return kind == Kind::replicate || kind == Kind::nups; }
-  // Anything but static.
+  // True for every placement but "static" (Kind::fixed).
   bool adapts() const { return kind != Kind::fixed; }
 
   std::string name() const;  // "static", "replicate", "replicate(100)", "nups", "nups(100)", ...

@@ -11,7 +11,9 @@
 //                 arrived are used last                        but in another order
 //   local         only from the rows on this node              none: exact among local rows
 //
-// The levels of conformity are those of Renz-Wieland et al., "NuPS", SIGMOD 2022.
+// A draw is *announced* when the worker says ahead of time that it will need it, so that its row
+// can be prefetched. The levels of conformity in the last column are those of Renz-Wieland et al.,
+// "NuPS", SIGMOD 2022.
 #pragma once
 
 #include <cstdint>

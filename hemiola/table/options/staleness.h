@@ -19,7 +19,7 @@
 namespace hemiola {
 
 // bound: a read at clock c sees every update of clocks <= c - bound - 1, of all workers.
-// push: owners keep all copies fresh; else only announced ones, and readers ask for the others.
+// push: owners keep all cached copies fresh (ESSP); otherwise only those that were prefetched.
 // strict: a worker sees others' updates only of clocks that all workers have finished, and owners
 //         add updates in a fixed order, so that runs are equal bit by bit.
 struct StalenessRule {
@@ -30,11 +30,12 @@ struct StalenessRule {
   bool strict = false;
 
   bool bounded() const { return bound != kUnbounded; }
-  // A copy that comes before the clock in which it is read can be of use.
+  // Whether prefetching helps: a copy that arrives before the clock in which it is read may still
+  // be fresh enough.
   bool fetches_ahead() const { return push || bound > 0; }
 
-  // A read at clock c needs a copy that is complete through this clock. `floor` is the clock of the
-  // last barrier: everybody sees what came before it, whatever the bound.
+  // A read at clock c needs a copy that has all updates of clocks below the result. `floor` is the
+  // clock of the last barrier: everybody sees what came before it, whatever the bound.
   Clock needed(Clock c, Clock floor) const {
     if (!bounded() || c.value - bound < floor.value) return floor;
     return Clock{c.value - bound};

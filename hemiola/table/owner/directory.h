@@ -1,6 +1,7 @@
-// What an owner knows about the copies of its rows: who has subscribed to each, who holds its
-// lease, and whose copy lacks a change. Only rows with subscribers have an entry, so the caches of
-// the other nodes bound its size.
+// What the owner of rows knows about other nodes' cached copies of them: who has subscribed to each
+// row (and so gets its changes), who holds its lease (the right to change it without telling the
+// owner, until the owner recalls it), and whose copy lacks a change. Only rows with subscribers
+// have an entry, so the caches of the other nodes bound its size.
 #pragma once
 
 #include <bit>
@@ -38,11 +39,11 @@ class Directory {
   // Also ends the node's lease.
   void unsubscribe(EntryId id, NodeId node);
   void set_holder(EntryId id, std::optional<NodeId> holder);
-  // REQUIRES: there is one.
+  // REQUIRES: the entry has a subscriber.
   NodeId first_subscriber(EntryId id) const;
   bool has_subscriptions(NodeId node) const { return nodes_[node.value].subscriptions > 0; }
 
-  // The row has changed, which the copies of all subscribers but `author` lack.
+  // The node `author` has changed the row, so the copies of all other subscribers are now stale.
   void mark_stale(EntryId id, NodeId author);
   bool has_stale_copies(NodeId node) const { return !nodes_[node.value].stale.empty(); }
   // Returns the entries whose copies on this node are stale, and counts them as refreshed.

@@ -1,12 +1,14 @@
-// Applies the pushes of all nodes to the rows that this node owns, and tells their senders how far
-// it has got.
+// Applies the pushes (batches of updates) of all nodes to the rows that this node owns. It
+// acknowledges to each sender which of its pushes have arrived, and which are *safe*, that is, also
+// contained in all backups of the rows.
 //
 // A sender's pushes arrive in the order of their numbers, so one number for each sender says which
 // of them the rows contain. After a change of the membership, senders resend what was not safe, and
 // each partition skips the pushes that it contains already (CopyState::watermarks).
 //
-// A strict table holds pushes back until all workers have finished their clock, and then applies
-// them in the order of their workers, so that sums are rounded in the same way in every run.
+// A strict (bitwise reproducible) table holds pushes back until all workers have finished that
+// clock, or step, and then applies them in the order of their workers, so that sums are rounded in
+// the same way in every run.
 #pragma once
 
 #include <functional>
@@ -23,11 +25,11 @@ class PushApplier {
  public:
   using OnChange = std::function<void(std::span<const OwnedRow> rows, NodeId author)>;
 
-  // `finders` has an element for each member and leaving node.
+  // `finders` look up rows by their keys. There is one for each member and each leaving node.
   PushApplier(Context& context, NodeTable& table, std::vector<RowFinder>& finders,
               OnChange on_change);
 
-  // False: the push is unreadable.
+  // Returns false if the push is malformed.
   bool on_push(NodeId from, const Bytes& body);
   // The node has resent all its pushes up to this number that were not safe.
   void on_resent(NodeId from, uint64_t number);
@@ -36,8 +38,9 @@ class PushApplier {
 
   // By node, its last push that the rows contain.
   const std::vector<uint64_t>& applied() const { return applied_; }
-  // The pushes up to these numbers are in all copies of the rows.
+  // By node: its pushes up to this number have become safe.
   void set_safe(const std::vector<uint64_t>& safe);
+  // Sends the acknowledgements that are urgent, or that can join another message to the same node.
   void poll();
 
  private:
@@ -49,12 +52,15 @@ class PushApplier {
   struct Sender {
     PushStatus status;
     size_t unreported_bytes = 0;
+    // `status` has changed, and has not been sent yet.
     bool has_news = false;
-    bool is_urgent = false;  // it may be waiting for the news
+    bool is_urgent = false;  // the sender may be waiting for that acknowledgement
   };
 
   bool apply(const Push& push);
+  // Whether the row's partition has already applied this push.
   bool contains(const OwnedRow& row, const Push& push) const;
+  // Schedules an acknowledgement to `sender`.
   void add_news(NodeId sender, bool urgent);
 
   Context& context_;
@@ -63,6 +69,7 @@ class PushApplier {
   const OnChange on_change_;
   std::vector<uint64_t> applied_;
   std::vector<Sender> senders_;
+  // The senders that are due an acknowledgement.
   std::vector<NodeId> with_news_;
   std::vector<Push> held_back_;
   RowPacker packer_;

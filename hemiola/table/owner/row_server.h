@@ -1,11 +1,12 @@
 // Serves the rows that this node owns: answers pulls, keeps subscribed copies fresh, and grants and
 // recalls leases.
 //
-// A pull waits until the rows contain all updates of the clocks that it needs. Subscribers get the
-// rows that others have changed in *rounds*, each of which ends with the clock through which all
-// their copies are now complete. Under a staleness bound a round is sent whenever that clock
-// advances. In addition a subscriber gives a *credit* for one round when one of its steps ends, so
-// a slow node is not flooded, and a row that changes often is sent once in each round.
+// A pull waits until the rows contain all updates of the clocks (training steps) that it needs.
+// Subscribers, the nodes that have asked for their copies to be kept fresh, get the rows that
+// others have changed in *rounds*, each of which ends with the clock through which all their copies
+// are now complete. Under a staleness bound a round is sent whenever that clock advances. In
+// addition a subscriber gives a *credit* for one round when one of its steps ends, so a slow node
+// is not flooded, and a row that changes often is sent once in each round.
 //
 // The holder of a lease updates its own copy of the row and may delay sending that, even beyond the
 // staleness bound. Nobody can notice that, because the owner recalls the lease before anyone else
@@ -28,12 +29,13 @@ namespace hemiola::table {
 
 class RowServer {
  public:
-  // `applied[n]` is the number of the last push of node n that the rows contain. `finders` are by
-  // node too.
+  // `applied[n]` is the number of the last push of node n that the rows contain. `finders[n]` looks
+  // up the rows for that node's keys.
   RowServer(Context& context, NodeTable& table, const WantedRows& wanted,
             const std::vector<uint64_t>& applied, std::vector<RowFinder>& finders);
 
-  // These take the messages of other nodes. False: the keys are not this node's.
+  // These handle the messages of other nodes (messages.h). on_pull() returns false if this node
+  // does not own the keys.
   bool on_pull(NodeId from, const PullHead& head, std::vector<Key> keys);
   void on_unsubscribe(NodeId from, std::span<const Key> keys);
   void on_released(NodeId from, std::span<const Key> keys);
@@ -51,7 +53,9 @@ class RowServer {
   // This node's workers no longer need these rows, so a single subscriber may get the lease.
   void offer_leases(std::span<const Key> keys);
 
+  // This node's rows now contain all updates of clocks below `complete`.
   void advance(Clock complete, bool at_barrier);
+  // Sends whatever is due.
   void poll();
 
   size_t directory_entries() const { return directory_.size(); }
@@ -70,7 +74,7 @@ class RowServer {
   };
   struct Subscriber {
     bool has_credit = false;
-    Clock told;  // in the last round
+    Clock told;  // the clock that its last round has announced
     Instant next_round;
   };
   // A row to send. Without values it has not been created, and has its initial ones.

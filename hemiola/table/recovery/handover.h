@@ -1,9 +1,10 @@
-// Carries out one node's part of an OwnershipPlan: it sends partitions to their new owners, takes
-// over those that it will own, and reloads those that are lost.
+// After a change of the membership, carries out one node's part of the OwnershipPlan, which says
+// who will own each partition of a table. It sends partitions to their new owners, takes over those
+// that it will own, and reloads those that are lost.
 //
 // The membership may change again at any point of this. No copy is deleted here, so the next
 // recovery finds at least the copies that this one has found. An *inventory* is a node's list of
-// its copies.
+// its copies of partitions, as owner or as backup.
 #pragma once
 
 #include <vector>
@@ -20,13 +21,13 @@ class Handover {
 
   Handover(Context& context, NodeTable& table) : context_(context), table_(table) {}
 
-  // Makes the plan, and sets NodeTable::owners. False: an inventory is unreadable.
+  // Makes the plan, and sets NodeTable::owners. Returns false if an inventory is malformed.
   bool plan(std::span<const Bytes> inventories);
   const OwnershipPlan& planned() const { return plan_; }
 
   // Does some of the work, and returns true if none is left.
   bool proceed(LostRows& lost_rows);
-  // Handles a `handover` message. False: unreadable.
+  // Handles a `handover` message. Returns false if it is malformed.
   bool take(const ReceivedSection& section);
 
   // The other copies of each partition that this node owns, once all nodes have handed over.

@@ -15,7 +15,7 @@
 
 namespace hemiola {
 
-// The identities of the members of one generation.
+// The members of one generation (the time between two changes of the membership).
 struct Roster {
   std::vector<uint32_t> nodes;  // by rank: the node's number in the job; empty: the rank
   uint32_t first = 0;           // the job began with the nodes below this number

@@ -1,5 +1,7 @@
-// Replaces rows that were lost with all nodes that had them, from a checkpoint if there is one, and
-// reports that.
+// Replaces rows that were lost because their owner and their backup both failed, and warns of it.
+//
+// The rows come from a *source* (row_source.h), which is a checkpoint. Sources have increasing
+// numbers, so that the nodes can agree on the newest. Without one, rows get their initial values.
 #pragma once
 
 #include <map>
@@ -16,16 +18,17 @@ class LostRows {
   // `source` may be nullptr.
   LostRows(Context& context, RowSource* source) : context_(context), source_(source) {}
 
+  // The number of the newest checkpoint that this node knows; 0 if there is none.
   uint32_t newest_source() const { return source_ ? source_->newest() : 0; }
   // All nodes must use the same source: the newest that any of them knows.
   void choose_source(uint32_t number) { chosen_ = number; }
   // Works towards opening the source. If it returns false, it has asked for another event, in which
   // the caller must try again.
   bool prepare();
-  // nullptr if there is none. REQUIRES: prepare() has returned true.
+  // The chosen source, or nullptr if there is none. REQUIRES: prepare() has returned true.
   RowSource* source();
 
-  // Adds to TableSet::unreported_recovery.
+  // Counts recovered rows of a table, for finish() and in TableSet::unreported_recovery.
   void count(TableId table, const RowsRecovered& rows);
   // Closes the source, and warns of each table that has lost rows.
   void finish();

@@ -1,9 +1,11 @@
-// Decides at the start of a generation who owns each partition of a table. It is a pure function of
-// the nodes' inventories, so all nodes come to the same result without further messages.
+// Decides after a change of the membership who owns each partition of a table. It is a pure
+// function of the nodes' inventories (their lists of the partitions of which they have copies), so
+// all nodes come to the same result without further messages.
 //
-// The newest copy of a partition is its *source*. A partition goes to its home if that is quick:
-// because the table is small, or the home has a copy that lacks only the last changes. Otherwise
-// it stays where it is, so workers need not wait, and its home is filled while they train.
+// The newest copy of a partition is its *source*. A partition goes to its *home*, the node that
+// owns it when the load is balanced (layout.h), if that is quick: because the table is small, or
+// the home has a copy that lacks only the last changes. Otherwise it stays where it is, so workers
+// need not wait, and it is copied to its home while they train.
 #pragma once
 
 #include <optional>

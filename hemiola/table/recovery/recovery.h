@@ -3,11 +3,13 @@
 // 1. Every node tells every other which copies of partitions it has: its *inventory*.
 // 2. From these, all compute the same plan (ownership_plan.h). Partitions that change their owner
 //    are sent, backups of lost owners are promoted, and partitions without a copy are reloaded.
-// 3. When all nodes have done so, each resends the pushes in its log. A partition skips those that
-//    it contains, so every update of a surviving node counts exactly once.
+// 3. When all nodes have done so, each resends its pushes that were not known to be backed up. A
+//    partition skips those that it contains, so every update of a surviving node counts exactly
+//    once.
 //
-// This class does the first two steps, and then starts the tables' services. Nodes reach that point
-// at different times, so it holds back the messages that arrive too early.
+// This class does the first two steps, and then starts each table's ordinary protocol, its
+// TableService. Nodes reach that point at different times, so it holds back the messages that
+// arrive too early.
 #pragma once
 
 #include <deque>
@@ -27,10 +29,11 @@ class Recovery {
 
   // The links to all nodes are up.
   void begin();
-  // Takes any section that arrives before the services have started. False: unreadable.
+  // Handles any section (message) that arrives before the services have started. Returns false if
+  // it is malformed.
   bool take(ReceivedSection section);
-  // Does what is possible by now. Returns true when it has started the services, and has put the
-  // sections that it held back into the queue of Frames.
+  // Advances the recovery as far as the messages so far allow. Returns true when it has started the
+  // services, and has put the sections that it held back into the queue of Frames.
   bool proceed();
 
  private:

@@ -1,18 +1,18 @@
 // Keeps copies of this node's partitions on other nodes, called their *followers*.
 //
-// A partition should have a follower on the node with the next rank (after the last, the first) if
-// the job has backups, and one at its home, the node that should own it, if that is not yet its
-// owner (recovery/layout.h). Workers do not wait for them:
+// If the job has backups, a partition has a follower on the next node in the ring of ranks. It also
+// has one at its *home*, the node that should own it, if that is not yet its owner
+// (recovery/layout.h). Followers are updated in two ways, and workers wait for neither:
 //
 // - A *sweep* sends a snapshot of the changed rows of every changed partition to its followers.
 //   Sweeps are TableOptions::pace apart, so a row that changes often is sent once in each.
 // - A *repair* sends a whole partition to a missing follower. When that has arrived, the copies
 //   that are no longer wanted are dropped.
 //
-// Invariant: every copy of a partition, together with the senders' logs, contains all updates that
-// were reported *safe*, which lets their senders discard them. So pushes are safe only when all
-// followers have acknowledged a later sweep, and not while a partition still has a *stale* copy: an
-// outdated one on a node that is no follower.
+// Invariant: every copy of a partition, together with the logs in which nodes keep the pushes that
+// they have sent, contains all updates that were reported *safe*, which lets their senders discard
+// them. So pushes are safe only when all followers have acknowledged a later sweep, and not while a
+// partition still has a *stale* copy: an outdated one on a node that is no follower.
 #pragma once
 
 #include <deque>
@@ -28,7 +28,7 @@ namespace hemiola::table {
 struct OtherCopies {
   std::vector<NodeId> followers;
   std::vector<NodeId> stale;
-  uint32_t known_rows = 0;  // all followers have, or are being sent, the slots below this
+  uint32_t known_rows = 0;  // all followers have, or are being sent, the rows in slots below this
 };
 
 class Replicator {
@@ -51,17 +51,17 @@ class Replicator {
   }
 
   // Returns the number of a sweep that will cover all changes so far. With `hurry` it does not wait
-  // for the pace.
+  // for TableOptions::pace to pass.
   uint64_t request_sweep(bool hurry);
   // The last sweep that is safe.
   struct Sweep {
     uint64_t number = 0;
-    std::vector<uint64_t> applied;  // when it began
+    std::vector<uint64_t> applied;  // each node's last applied push when the sweep began
   };
   const Sweep& safe_sweep() const { return safe_; }
   bool is_repaired() const { return started_ && repairs_.empty() && repairs_in_flight_ == 0; }
 
-  // Takes `backup`, `drop` or `backup_ack`. False: unreadable.
+  // Handles a `backup`, `drop` or `backup_ack` message. Returns false if it is malformed.
   bool take(const ReceivedSection& section);
   void poll();
   // The membership has changed. Leaves in each partition's CopyState what it contains, and what its

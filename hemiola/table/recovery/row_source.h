@@ -1,5 +1,5 @@
-// Rows that come from outside the nodes' memory: from a checkpoint when a job resumes, or when a
-// partition was lost with all nodes that had it.
+// An interface to rows that come from outside the nodes' memory: from a checkpoint when a job
+// resumes, or when a partition was lost with all nodes that had it.
 #pragma once
 
 #include <functional>
@@ -10,22 +10,25 @@
 
 namespace hemiola {
 
-// Tables and keys are those of the model, also under rotation (TableSet::model_table_of).
+// Tables and keys are those of the model, even where the engine stores a table of the model as
+// several tables of whole partitions (TableSet::model_table_of).
 class RowSource {
  public:
   using Visit = std::function<void(Key, std::span<const float> row)>;
 
   virtual ~RowSource() = default;
 
-  // The newest source that this node has, by a growing number; 0: none.
+  // The number of the newest source (checkpoint) that this node has. Later sources have higher
+  // numbers, and 0 means none.
   virtual uint32_t newest() { return 0; }
   // Does a limited part of the work of open(), so that the caller can send heartbeats in between.
   // Returns true when open() will be quick.
   virtual bool prepare(uint32_t /*number*/) { return true; }
-  // Opens the newest source that any node has, so that all use the same. Returns its name for
-  // people ("the checkpoint of epoch 3"); empty: there is none, and no rows are asked for.
+  // Opens source `number`, which is the newest that any node has, so that all use the same. Returns
+  // its name for messages ("the checkpoint of epoch 3"). An empty name means that there is none,
+  // and then no rows are asked for.
   virtual std::string open(uint32_t number) = 0;
-  // For a dense table. False: the source lacks the row, which then has its initial value.
+  // For a dense table. Returns false if the source lacks the row, which then has its initial value.
   virtual bool fill(TableId table, Key key, std::span<float> row) = 0;
   // For a sparse table: visits each row of one partition (store/partitioning.h) once. The order
   // must be the same on all nodes, because a backup must have its rows in its owner's order.

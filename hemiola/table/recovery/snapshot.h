@@ -12,17 +12,19 @@
 
 namespace hemiola::table {
 
-// Writes the rows in the slots from `first_new` on, and the earlier ones in `changed`. With
+// Writes a snapshot of partition `number`. It has the rows in the slots (positions in the
+// partition) from `first_new` on, and the earlier slots that are listed in `changed`. With
 // first_new = nullopt it writes all rows, for a node whose copy is unknown. Returns the number of
 // rows that the partition has. Throws NonFiniteValue.
 uint32_t write_snapshot(const NodeTable& table, uint32_t number, std::optional<uint32_t> first_new,
                         std::span<const uint32_t> changed, Writer& writer);
 
 // Applies the next snapshot of `reader` to this node's copy, and returns the partition's number.
-// nullopt: it is unreadable.
+// Returns nullopt if the snapshot is malformed.
 std::optional<uint32_t> apply_snapshot(NodeTable& table, Reader& reader,
                                        std::shared_ptr<const Watermarks> watermarks);
 
+// Watermarks say, for each node, which of its pushes a copy contains (store/partition.h).
 void write_watermarks(const Watermarks& watermarks, Writer& writer);
 std::shared_ptr<const Watermarks> read_watermarks(Reader& reader);
 

@@ -1,8 +1,10 @@
-// The backups of a rotated table's partitions (rotation.h).
+// The backups of a rotated table, whose partitions move as a whole to the node that needs them
+// (rotation.h).
 //
 // A partition is large and changes all the time, so it is backed up as a whole and seldom, in
 // *rounds*. For each partition this class knows the version that will contain the node's last
-// change. The change is safe when any node announces that version or a later one.
+// change. The change is *safe*, which means that it survives the failure of one node, when any node
+// announces that it has backed up that version or a later one.
 #pragma once
 
 #include <deque>
@@ -14,8 +16,8 @@
 
 namespace hemiola::table {
 
-// Sends a partition's values. Returns where they are in the frame, which is valid until the next
-// section is opened. Throws NonFiniteValue.
+// Sends a partition's values. Returns where they are in the outgoing message; the pointer is valid
+// until the next Frames::open(). Throws NonFiniteValue.
 const float* send_partition(Context& context, const NodeTable& table, NodeId to, Section kind,
                             const PartitionHead& head, const float* values);
 
@@ -35,6 +37,7 @@ class RotatedBackups {
   bool is_complete(uint64_t round) const { return round <= last_complete_; }
   Duration time_between_rounds() const;
 
+  // These handle the messages `partition_backup` and `partition_safe` (messages.h).
   void on_backup(const PartitionHead& head, const float* values);
   void on_safe(const PartitionHead& head);
   void poll();

@@ -1,19 +1,22 @@
 // The protocol of a rotated table, whose few large partitions move to the node that needs them.
 //
-// Under rotation (DSGD, NOMAD) the scheduler gives the data that update a partition to one node at
-// a time, so the partition can travel to the updates and no update needs to travel. A node asks a
-// partition's *home*, a fixed node, which forwards the request to the last owner that it knows. The
-// owner answers at once: with the partition itself, or with a copy for a worker that only reads.
+// Under rotation (DSGD, NOMAD) the job's scheduler gives the training data that update a partition
+// to one node at a time, so the partition can travel to the updates and no update needs to travel.
+// A node asks a partition's *home*, a fixed node, which forwards the request to the last owner that
+// it knows. The owner answers at once: with the partition itself, or with a copy for a worker that
+// only reads.
 //
 // If a partition leaves while workers still write to it, they continue on what is left behind. The
 // difference to the values that left, the *residue*, is added when the node has fetched the
 // partition again, and only then do other nodes learn that these steps have ended. So nobody waits
 // for another node's step.
 //
-// With backups, a giver retains its copy, and at each commit (safe_points.h) a node sends the
-// partitions that it has changed to the node with the next rank. That node announces that the
-// version is on two nodes, and all nodes drop their older copies. After a failure the newest
-// surviving copy becomes the partition.
+// With backups, a node that gives a partition away retains its copy. At each commit, which makes
+// the updates so far durable (safe_points.h), a node sends the partitions that it has changed to
+// the node with the next rank. That node announces that the version is on two nodes, and all nodes
+// drop their older copies. After a failure the newest surviving copy becomes the partition.
+//
+// table_service.h describes the public methods.
 #pragma once
 
 #include <deque>
@@ -104,9 +107,9 @@ class Rotation final : public TableService {
   std::vector<Whereabouts> whereabouts_;              // by partition
   std::vector<std::map<uint32_t, Held>> held_;        // by local worker
   std::map<uint32_t, std::vector<Waiting>> waiting_;  // by partition
-  std::map<uint32_t, uint64_t> residues_;             // partitions with one, and its serial number
+  std::map<uint32_t, uint64_t> residues_;             // by partition: its residue's serial number
   uint64_t last_residue_ = 0;
-  std::deque<Commit> commits_;  // that wait for residues
+  std::deque<Commit> commits_;  // waiting for residues to be added
   // Partitions that a leaving node gives to this one, or that this one has given while leaving.
   std::set<uint32_t> in_transit_;
   uint64_t first_round_ = 0;  // of backups in this generation

@@ -1,8 +1,9 @@
-// Draws random keys from one distribution for one worker, under a rule of table/options/sampling.h.
+// Draws random keys, such as negative samples, from one distribution for one worker, under a rule
+// of table/options/sampling.h.
 //
 // The rows of the drawn keys may be on other nodes, so sampling has two phases. prepare() announces
-// how many keys the worker will need in a range of clocks, which lets the sampler choose them early
-// and have their rows fetched. draw() later returns the keys.
+// how many keys the worker will need in a range of clocks (training steps), which lets the sampler
+// choose them early and have their rows fetched. draw() later returns the keys.
 //
 // Thread safety: a Sampler belongs to one worker. It has its own Random, so that the draws of two
 // workers are independent.
@@ -19,22 +20,23 @@
 
 namespace hemiola {
 
-// What a sampler asks about rows; Client answers.
+// What a sampler needs to know about the rows. The worker's Client implements it.
 class SampledRows {
  public:
   virtual ~SampledRows() = default;
 
-  // Every row of the table is here and stays here.
+  // Every row of the table is on this node and stays there.
   virtual bool all_here(TableId table) const = 0;
 
   // out[i]: whether the row of keys[i] would be reached without waiting, 0 or 1.
   virtual void here(TableId table, std::span<const Key> keys, std::span<uint8_t> out) const = 0;
 
-  // The rows will be wanted while the clock is in [first, last). Keys may repeat.
+  // A prefetch hint: the rows will be used while the clock is in [first, last). Keys may repeat.
   virtual void intend(TableId table, std::span<const Key> keys, Clock first, Clock last) = 0;
 };
 
-// Announced draws, and those of them that are already chosen. Can be reused.
+// The state of one prepare(): how many draws are left, and the keys that are already chosen. The
+// object can be reused.
 struct Announcement {
   uint32_t left = 0;      // still to be drawn
   std::vector<Key> keys;  // chosen ahead; empty if the rule chooses in draw()

@@ -1,8 +1,9 @@
-// Rules independent and postponed: draw keys when they are announced, and intend their rows.
+// The sampling rules "independent" and "postponed" (options/sampling.h). Both draw the keys as soon
+// as the worker announces with prepare() that it will need them, and prefetch their rows.
 //
-// Independent returns them in the order drawn. Postponed looks at each key once; keys whose rows
-// are not here then come last. Both use all that was drawn, so over whole announcements frequencies
-// are right.
+// "independent" returns the keys in the order in which they were drawn. "postponed" checks each key
+// once, and moves it to the end if its row has not reached this node yet. Both use every key that
+// was drawn, so the frequencies over a whole announcement follow the distribution.
 #pragma once
 
 #include <array>

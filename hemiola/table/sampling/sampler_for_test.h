@@ -1,4 +1,5 @@
-// Rows that a test moves in and out, distributions, and Pearson's test of draws.
+// Helpers for the tests of samplers: a fake table, some distributions of keys, and Pearson's
+// chi-square test of whether drawn keys follow a distribution.
 #pragma once
 
 #include <cmath>
@@ -12,6 +13,7 @@ namespace hemiola {
 
 constexpr TableId kTable{0};
 
+// A fake table in which the test decides which rows are "here", that is, on this node.
 class RowsForTest final : public SampledRows {
  public:
   explicit RowsForTest(uint32_t keys, bool are_here = true) : here_(keys, are_here ? 1 : 0) {}
@@ -32,13 +34,14 @@ class RowsForTest final : public SampledRows {
     for (uint8_t& h : here_) h = random.chance(chance) ? 1 : 0;
   }
 
+  // A recorded call of intend(), the hint to prefetch these rows for the steps [first, last).
   struct Intent {
     std::vector<Key> keys;
     Clock first, last;
   };
   std::vector<Intent> intents;
   mutable uint64_t looked_at = 0;
-  bool all = false;  // for good
+  bool all = false;  // the answer of all_here(): every row is permanently on this node
 
  private:
   std::vector<uint8_t> here_;
@@ -61,14 +64,15 @@ inline SamplerSpec zipf_keys(uint32_t count, double power) {
 // Word counts of a text (power 1) to the 0.75, as for negative samples.
 inline SamplerSpec unigram_keys(uint32_t count) { return zipf_keys(count, 0.75); }
 
-// Standard deviations between a chi-square sum and its mean: Wilson and Hilferty's cube root.
+// How many standard deviations a chi-square sum is from its mean, by Wilson and Hilferty's cube
+// root approximation.
 inline double deviation(double chi_square, double degrees) {
   const double spread = 2 / (9 * degrees);
   return (std::cbrt(chi_square / degrees) - (1 - spread)) / std::sqrt(spread);
 }
 
-// The same for counts per cell. Infinite if a cell of which nothing is expected has a count. Each
-// count stands for `weight` counts.
+// The same for observed `counts` per cell, whose expected proportions are `shares`. Infinite if a
+// cell of which nothing is expected has a count. Each count stands for `weight` counts.
 inline double misfit(const std::vector<double>& counts, const std::vector<double>& shares,
                      double weight = 1) {
   double total = 0, mass = 0, sum = 0;
@@ -88,7 +92,8 @@ inline double misfit(const std::vector<double>& counts, const std::vector<double
 // Chance alone exceeds this once in 16,000 tests; the seeds are fixed.
 inline constexpr double kFar = 4;
 
-// Draws n keys: announces `announced` at a time and draws `at_once` of them at a time.
+// Draws n keys. It reserves `announced` future draws at a time with Sampler::prepare(), and takes
+// `at_once` of them with each Sampler::draw().
 inline std::vector<Key> draw_many(Sampler& sampler, size_t n, uint32_t announced = 100,
                                   uint32_t at_once = 7) {
   std::vector<Key> keys;

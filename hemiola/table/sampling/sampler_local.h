@@ -1,11 +1,12 @@
-// Rule local: draws from the distribution restricted to the rows that are here.
+// The sampling rule "local" (options/sampling.h): draws keys from the distribution restricted to
+// the rows that are *here*, that is, usable on this node without waiting.
 //
-// Usually it draws until the row is here, which is always exact. When that takes more than about
-// kTries draws for a key, it builds an index: an alias table over the keys that are here. A draw
-// from the index is rejected if its row has left; rows that came later are missing until the next
-// index. It builds the next one when too many draws are rejected, and after half as many draws as
-// the distribution has keys, which costs some nanoseconds a draw. When nothing is here draws are
-// independent.
+// Usually it uses rejection sampling: it draws until it finds a row that is here, which is exact.
+// When that takes more than about kTries draws for a key, it builds an index: an alias table over
+// the keys that are here. A draw from the index is rejected if its row has left; rows that came
+// later are missing until the next index. The index is rebuilt when too many draws are rejected,
+// and also after half as many draws as the distribution has keys, which costs a few nanoseconds per
+// draw. When no row is here, it draws from the whole distribution.
 #pragma once
 
 #include <array>
@@ -22,8 +23,10 @@ class LocalSampler final : public Sampler {
   void prepare(Announcement&, Clock, Clock) override {}
   void draw(Announcement& announcement, std::span<Key> keys) override;
 
+  // The method by which keys are currently drawn.
   enum class Way : uint8_t { rejection, index, nothing_here };
   Way way() const { return way_; }
+  // How often the index was built.
   uint64_t builds() const { return builds_; }
 
  private:
@@ -31,6 +34,7 @@ class LocalSampler final : public Sampler {
   static constexpr uint64_t kTries = 8;
   static constexpr uint64_t kWindow = 1024;  // after this many draws older ones count half
 
+  // The acceptance rate of draws.
   struct Share {
     uint64_t tried = 0, accepted = 0;
     void add(uint64_t t, uint64_t a);

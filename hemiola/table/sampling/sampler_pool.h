@@ -1,8 +1,10 @@
-// Rule pool(U, G): a group of G draws is used U times, each time in another random order; then the
-// next group is drawn.
+// The sampling rule "pool(U, G)" (options/sampling.h), which reuses random keys so that fewer rows
+// must be fetched. A group of G drawn keys is used U times, each time in another random order; then
+// the next group is drawn.
 //
-// An announcement of n draws takes the worker's next n uses, and intends their rows for its clocks.
-// So rows are fetched as far ahead as draws are announced, and nobody waits.
+// When the worker announces with prepare() that it will need n keys, the sampler takes the next n
+// of this sequence and prefetches their rows. So rows are fetched as far ahead as draws are
+// announced, and the worker need not wait for them.
 #pragma once
 
 #include "hemiola/table/sampling/sampler.h"
@@ -29,7 +31,7 @@ class PoolSampler final : public Sampler {
   Random random_;
   std::vector<Key> group_;  // in the present order
   size_t at_;               // the next of the group
-  uint32_t order_;          // 1 .. reuse_
+  uint32_t order_;          // which use of the group this is, from 1 to reuse_
 };
 
 }  // namespace hemiola

@@ -1,4 +1,7 @@
-// The samplers of one worker, and what it has announced.
+// The samplers from which one worker draws random keys, such as negative samples (sampler.h).
+//
+// A worker first *announces* how many keys it will need in which clocks (steps), so that their rows
+// can be prefetched. It gets a *ticket*, with which it later draws these keys.
 //
 // Thread safety: belongs to one worker.
 #pragma once
@@ -14,12 +17,13 @@ namespace hemiola {
 
 class SamplerSet {
  public:
-  // Borrows both. Draws depend only on the sampling's seed, the worker, the sampler's index, the
-  // calls and (if the rule asks) which rows are here.
+  // `sampling` and `rows` must outlive this. Draws depend only on the sampling's seed, the worker,
+  // the sampler's index, the calls and (if the rule asks) which rows are on this node.
   SamplerSet(const Sampling& sampling, WorkerId worker, SampledRows& rows);
 
-  // Makes draws depend on `pass` and, under rules that do not ask which rows are here, on nothing
-  // before. So a run that resumes at a pass repeats its draws.
+  // Reseeds the samplers for a pass over the data. Under rules that do not ask which rows are on
+  // this node, the draws then depend on nothing earlier, so a run that resumes at a pass repeats
+  // them.
   void begin_pass(uint32_t pass);
 
   // Announces n draws for clocks in [first, last); returns a ticket. Throws Error if there is
@@ -36,7 +40,8 @@ class SamplerSet {
   static constexpr uint32_t kOpenMax = 1U << 20;
 
  private:
-  // A ticket is a slot and how often that was used, so that an old ticket is recognised.
+  // A ticket encodes the index of a slot and its `generation`, the number of times that it was
+  // used, so that an old ticket is recognised.
   struct Slot {
     Announcement announcement;
     uint32_t sampler = 0;

@@ -1,9 +1,10 @@
-// One node's copy of one partition of a table: as its owner, or as a backup.
+// One node's copy of one partition of a table, as its owner or as a backup. A partition is a group
+// of rows that is owned and backed up as a unit (partitioning.h).
 //
-// Rows have numbered slots. In a dense table the slot follows from the key. In a sparse table rows
-// get their slots in the order of their creation, each row is stored directly after its key, and a
-// hash index finds the slot. All copies of a partition have the same slots, so a backup needs no
-// index until it becomes the owner.
+// Rows have numbered slots. In a dense table the slot follows from the key. In a sparse table,
+// where every 64-bit number is a key, rows get their slots in the order of their creation, each row
+// is stored directly after its key, and a hash index finds the slot. All copies of a partition have
+// the same slots, so a backup needs no index until it becomes the owner.
 #pragma once
 
 #include <atomic>
@@ -21,8 +22,8 @@ namespace hemiola::table {
 struct OwnedRow {
   // Bits of `flags`. Only the event loop writes them.
   static constexpr uint8_t kChanged = 1;      // it is listed in CopyState::changed
-  static constexpr uint8_t kInDirectory = 2;  // other nodes may have subscribed to it
-  static constexpr uint8_t kLeased = 4;       // the holder of its lease may have unsent updates
+  static constexpr uint8_t kInDirectory = 2;  // other nodes may cache it and expect its changes
+  static constexpr uint8_t kLeased = 4;       // another node may change it, and have unsent updates
 
   float* values = nullptr;  // nullptr: the row does not exist, or this node is not its owner
   std::atomic<uint8_t>* flags = nullptr;  // nullptr if the job has no other node
@@ -42,7 +43,8 @@ using Watermarks = std::map<uint64_t, uint64_t>;
 
 // What recovery needs to know about a copy of a partition (recovery/replicator.h).
 struct CopyState {
-  // Grows whenever the owner takes a snapshot. Copies of equal version have equal rows.
+  // Grows whenever the owner takes a snapshot to send to another node. Copies of equal version have
+  // equal rows.
   uint64_t version = 0;
   // Another copy whose version is at least base_version differs from this copy only in the
   // `changed` slots and in new rows.

@@ -11,9 +11,9 @@
 
 namespace hemiola {
 
-// It stays valid until the generation ends. Its values are constant while no worker trains.
+// It stays valid until the membership changes. Its values are constant while no worker trains.
 struct PartitionView {
-  uint32_t number = 0;  // as in store/partitioning.h, or the number of a rotated partition
+  uint32_t number = 0;  // as in store/partitioning.h, or as in rotation/rotation.h
   uint32_t rows = 0;
   uint32_t row_length = 0;
 
@@ -23,7 +23,7 @@ struct PartitionView {
   // Row i has the key first_key + i * key_step. With key_step 0, each row is preceded by its key.
   uint64_t first_key = 0;
   uint64_t key_step = 0;
-  std::shared_ptr<const void> memory;  // keeps the rows of a rotated partition alive
+  std::shared_ptr<const void> memory;  // keeps the rows alive if the partition can move away
 
   std::span<float> row(uint32_t i) const {
     const auto at = layout.position_of(i);

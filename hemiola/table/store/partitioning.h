@@ -2,8 +2,9 @@
 // checkpoint.
 //
 // Nothing is stored for each key of a table: the partition follows from the key, and each node has
-// a list of the partitions' owners. A sparse table hashes its keys. A dense table assigns them in
-// turn, which spreads the low keys, often the most used ones, over all nodes.
+// a list of the partitions' owners. A sparse table, in which every 64-bit number is a key, hashes
+// its keys. A dense table assigns them round-robin, which spreads the low keys, often the most used
+// ones, over all nodes.
 #pragma once
 
 #include <algorithm>

@@ -1,5 +1,6 @@
-// Looks up owned rows for one user: a worker, or another node. A push usually follows a pull of the
-// same keys, and then takes its rows from that look-up. Rows never move, so they are still valid.
+// Looks up the rows that this node owns by their keys, on behalf of one worker or one other node. A
+// push usually follows a pull of the same keys, so it reuses the result of that look-up. Rows never
+// move in memory, so the result is still valid.
 #pragma once
 
 #include "hemiola/table/store/recent_lists.h"
@@ -7,7 +8,8 @@
 
 namespace hemiola::table {
 
-// As the methods of RowStore. A result is valid until the next call.
+// The methods behave like RowStore::find() and RowStore::create_missing(). A result is valid until
+// the next call.
 class RowFinder {
  public:
   explicit RowFinder(RowStore& store) : store_(&store) {}

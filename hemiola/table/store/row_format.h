@@ -13,10 +13,10 @@ namespace hemiola::table {
 
 enum class UpdateKind : uint32_t {
   delta,        // is added to the whole row
-  coded_delta,  // the same in the table's lossy coding
+  coded_delta,  // the same with the table's lossy compression
   gradient,     // of the row's values, for the table's optimizer
-  // From the holder of a lease, who has run the optimizer: a delta for the values, and the
-  // optimizer's new state, which replaces the old one.
+  // From the holder of a lease (the right to update a row locally), which has run the optimizer
+  // itself: a delta for the values, and the optimizer's new state, which replaces the old one.
   write_back,
 };
 
@@ -29,8 +29,10 @@ class RowFormat {
         coded_(spec_.row_length, spec_.values(), options.coding),
         read_(spec_.row_length, spec_.values(), options.coding.of_reads()) {}
 
+  // A row has length() floats: values() parameters, followed by the optimizer's state.
   uint32_t length() const { return spec_.row_length; }
   uint32_t values() const { return spec_.values(); }
+  // The table has no optimizer, so updates are simply added to rows.
   bool adds() const { return spec_.optimizer.adds(); }
   bool is_valid(Key key) const { return spec_.sparse() || key.value < spec_.rows; }
 
@@ -42,6 +44,7 @@ class RowFormat {
                   : kind == UpdateKind::gradient || kind == UpdateKind::write_back;
   }
 
+  // A RowForm is the encoding of a row in messages. This one is uncompressed.
   const RowForm& float_form() const { return floats_; }
   // The holder of a lease will replace the optimizer's state, so it gets that without rounding.
   const RowForm& form_of_copy(bool leased) const { return leased && !adds() ? floats_ : read_; }
@@ -62,7 +65,7 @@ class RowFormat {
     return Key{key};
   }
 
-  // `update` is decoded already. The caller holds the row's latch.
+  // `update` is decoded already. The caller holds the row's latch (its lock).
   void apply(UpdateKind kind, OptimizerStep step, float* row, const float* update) const {
     if (kind == UpdateKind::gradient) {
       apply_gradient(spec_.optimizer, step, row, update, values());

@@ -2,7 +2,8 @@
 //
 // Workers and the event loop use owned rows directly and in parallel. A reader-writer lock protects
 // the partitions' structure. It is taken once for a whole list of keys, and exclusively only to
-// create rows. The values of a row are protected by its latch (core/memory/latches.h).
+// create rows. The values of a row are protected by its latch, a short-lived lock
+// (core/memory/latches.h).
 #pragma once
 
 #include <memory>
@@ -48,9 +49,11 @@ class RowStore {
   // nullptr if this node does not own the partition.
   Partition* owned(uint32_t number) const { return owned_[number]; }
   // These change which partitions are owned. REQUIRES: no worker runs.
+  // `with_flags`: each row gets OwnedRow::flags, which are needed if the job has other nodes.
   void own(uint32_t number, bool with_flags);
   void disown(uint32_t number);
-  // Makes all partitions of a dense table in one array, which kernels can index by themselves.
+  // Makes all partitions of a dense table in one array, which a model's inner loops can index
+  // directly.
   void make_array();
 
  private:

@@ -23,9 +23,9 @@ namespace hemiola {
 // scheduler avoids assigning them at the same time. Either every block of a plan has both groups
 // and no two blocks have the same pair, or no block has a group.
 //
-// If parameters move between nodes, make the larger dimension the row groups, because it is the
-// column groups that move. If the groups are partitions of tables (RowPartitions), a group's number
-// is that of its partition.
+// If parameters move between nodes (the scheme "rotate"), make the larger dimension the row groups,
+// because it is the column groups that move. If the groups are partitions of tables
+// (RowPartitions), a group's number is that of its partition.
 struct BlockSpec {
   static constexpr uint32_t kNoGroup = UINT32_MAX;
 
@@ -45,7 +45,7 @@ struct BlockPlan {
   // program can prefetch its rows.
   bool looks_ahead = false;
 
-  // The runtime sets the next two.
+  // The engine sets `stays` and `homes`; a program need not.
 
   // If true, a block goes to the same node in every pass, as long as that node keeps up with the
   // others. It has no effect with `in_order`.
@@ -54,7 +54,8 @@ struct BlockPlan {
   // For row groups that are partitions: the rank of the node that holds each one. If it is empty,
   // the partitions are assigned to the nodes round-robin.
   std::vector<uint32_t> homes;
-  // Such a partition moves to another node only for at least this many examples.
+  // Such a partition moves to another node only if there are at least this many examples to
+  // process.
   uint32_t min_examples_to_move = 0;
 
   uint64_t examples() const {

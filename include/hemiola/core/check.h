@@ -15,8 +15,8 @@
 
 namespace hemiola {
 
-// Unwinds a worker from a blocking call, because the job is over or its membership changes. The
-// text gives the reason. Training code must let this exception pass.
+// Unwinds a worker from a blocking call, because the job is over or a node has failed, left or
+// joined. The text gives the reason. Training code must let this exception pass.
 class JobEnded : public std::runtime_error {
  public:
   using std::runtime_error::runtime_error;

@@ -24,8 +24,8 @@ namespace hemiola {
 // The rows of all tables. Any number of LocalParameters can share them.
 class LocalTables {
  public:
-  // Allocates the rows and gives them their initial values. Pass `latched` if several threads will
-  // change them and no update may be lost.
+  // Allocates the rows and gives them their initial values. Pass `latched` to protect them with
+  // latches (spin locks), if several threads will change them and no update may be lost.
   LocalTables(std::span<const TableSpec> specs, bool latched);
   // Uses the caller's memory, one array for each table, which must outlive this object. These
   // tables have no latches.

@@ -1,9 +1,11 @@
-// How the scheme `merge` combines the changes that several nodes have made to the same rows.
+// How the synchronisation scheme `merge` combines the changes that several nodes have made to the
+// same rows.
 //
 // Under `merge` each node trains its own copy of all tables, and several times per epoch the nodes
-// exchange their changes. Adding the changes overshoots for a row that every node has already
-// fitted to its data, and averaging them loses progress on a row that only one node has touched. A
-// MergePlan chooses the compromise and says how often each row is exchanged.
+// exchange their changes, which is called a round. Adding the changes overshoots for a row that
+// every node has already fitted to its data, and averaging them loses progress on a row that only
+// one node has touched. A MergePlan chooses the compromise and says how often each row is
+// exchanged.
 //
 // The default plan works for any tables: it averages all rows, including their optimiser state, in
 // every round. All other fields are optional refinements. All nodes must use the same plan.
@@ -22,7 +24,7 @@ struct MergePlan {
     // The mean of the changes, weighted by the number of examples that each node has processed.
     mean,
     // The sum of the changes, scaled down for each row by a curvature that is estimated from
-    // AdaGrad's sums. The state columns of every table must hold these sums.
+    // AdaGrad's sums. The columns for the optimiser's state in every table must hold these sums.
     adagrad,
     // The sum of the changes, with its Euclidean norm clipped for each row. This suits embeddings
     // with a norm of 2 to 4 that are trained by plain SGD.

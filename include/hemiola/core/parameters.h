@@ -3,7 +3,8 @@
 // Copying rows out of a parameter server and updates back into it can cost more than the
 // arithmetic of a sparse model. So a worker gets pointers to the rows and updates them in place,
 // and the engine works out what has changed and passes it on to the other nodes. The training code
-// is the same whether a row is owned by this node, is a cached copy, or is part of a replica.
+// is the same whether a row is owned by this node, is a cached copy of another node's row, or is
+// part of a local replica of the whole model.
 //
 // Training proceeds in steps, usually one for each batch of examples:
 //
@@ -15,9 +16,10 @@
 //   }
 //   params.step(examples_in_batch);                    // the pointers are no longer valid
 //
-// When the membership changes, a call that blocks may abort the current block by throwing an
+// The steps belong to a block, the part of the training data that the worker has been assigned.
+// When a node fails, leaves or joins, a call that waits may abort the current block by throwing an
 // exception, and the block is then processed again. Let that exception pass, and do not hold a
-// latch while you call any method of this class.
+// latch (a spin lock on a row) while you call any method of this class.
 //
 // Thread safety: each worker has its own Parameters and uses it from one thread.
 #pragma once
@@ -102,8 +104,8 @@ class Parameters {
   // row, so that concurrent updates are not lost.
   virtual Latches& latches(TableId table) = 0;
 
-  // Ends a step that has processed `examples` training examples, and advances this worker's clock.
-  // May block, for example until slower workers have caught up.
+  // Ends a step that has processed `examples` training examples, and advances this worker's clock
+  // (its count of steps). May block, for example until slower workers have caught up.
   virtual void step(size_t examples) = 0;
 
   // The training code may keep the following two fields from one block to the next; the engine

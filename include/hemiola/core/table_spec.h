@@ -44,7 +44,8 @@ struct TableSpec {
   // How many of these floats are the model's values; 0 means all.
   uint32_t value_columns = 0;
   Initialiser init;
-  // Unless it adds, the columns after the values are its state, and rows change only by pushes.
+  // By default, updates are added to the rows. With any other optimizer, the columns after the
+  // values are its state, and rows change only through Table::push(), not in place.
   RowOptimizer optimizer = {};
 
   bool sparse() const { return rows == 0; }

@@ -35,7 +35,7 @@ using NodeId = Id<struct NodeTag, uint32_t>;            // a node process; stabl
 using WorkerId = Id<struct WorkerTag, uint32_t>;        // index of a worker in the whole job
 using TableId = Id<struct TableTag, uint32_t>;          // index in the job's list of tables
 using Key = Id<struct KeyTag, uint64_t>;                // the id of a row in a table
-using Generation = Id<struct GenerationTag, uint32_t>;  // the version of the membership
+using Generation = Id<struct GenerationTag, uint32_t>;  // the version of the set of nodes
 
 // A worker's logical clock, which advances with its steps. Staleness bounds are measured in it.
 // kClockNever means that the worker waits at a barrier, so that no other worker has to wait for it.
@@ -44,7 +44,8 @@ inline constexpr Clock kClockNever{std::numeric_limits<int32_t>::max()};
 
 constexpr Clock operator+(Clock c, int32_t n) { return Clock{c.value + n}; }
 
-// Durations and points in time, in nanoseconds. An Instant counts from the start of the driver.
+// Durations and points in time, in nanoseconds. An Instant counts from the start of the node's
+// event loop, or of the simulation.
 struct Duration {
   int64_t ns = 0;
 

@@ -15,8 +15,8 @@ namespace hemiola {
 // The block that a worker is to process now, and what is known about its later blocks.
 //
 // The later blocks are hints for prefetching their rows or data. They may go to another worker
-// after all, for example after a membership change, so the result of a block must not depend on
-// them.
+// after all, for example after a node has failed or joined, so the result of a block must not
+// depend on them.
 struct Work {
   // An index into BlockPlan::blocks.
   uint32_t block = 0;
@@ -24,22 +24,25 @@ struct Work {
   uint32_t epoch = 0;
   // The block that this worker will process after `block`, if it has been assigned already.
   std::optional<uint32_t> next;
-  // The last block in this worker's queue, which is `block` itself if no other is queued. Where
-  // partitions rotate between nodes, it tells which partition to request early.
+  // The last block in this worker's queue, which is `block` itself if no other is queued. Under the
+  // scheme "rotate", where partitions of rows move between nodes, it tells which partition to
+  // request early.
   std::optional<uint32_t> last_known = {};
 };
 
-// One worker's part of a round of maintenance on the tables, which runs while nobody trains. For
-// example, a topic model recounts its totals after a failure has left a block half done.
+// The argument of a hook (Run::hook()): one worker's part of a round of maintenance on the tables,
+// which runs while nobody trains. For example, a topic model recounts its totals after a failure
+// has left a block half done.
 //
 // All workers do their parts of a round, and in the next round each of them sees what the others
 // did. After a failure a hook may run again from its first round, so it must be safe to repeat.
 struct Hook {
   enum class When : uint8_t {
-    // At the start of a run, of a resumed run, and of each new membership. Some blocks may have
-    // been processed in part.
+    // At the start of a run, of a resumed run, and after a node has failed, left or joined. Some
+    // blocks may have been processed in part.
     start,
-    // After a loop over blocks, and in any other collective operation that follows a push.
+    // After a loop over blocks, and in any other collective operation (a call that all workers make
+    // together) that follows a push of updates to a table.
     epoch,
     // Before a model or a checkpoint is written.
     save,

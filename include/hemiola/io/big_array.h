@@ -42,7 +42,7 @@ class BigBytes {
   // it is first copied into memory.
   static BigBytes mapped(const std::string& path, uint64_t size);
   bool is_mapped() const { return mapped_ && file_ < 0; }
-  // Sets the page checksums against which fits() and check() verify a mapped file.
+  // Sets the page checksums (page_sums.h) against which fits() and check() verify a mapped file.
   void expect(std::vector<uint32_t> sums);
 
   std::byte* data() const { return data_; }

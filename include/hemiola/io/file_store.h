@@ -62,6 +62,7 @@ std::string text_in(const std::string& path);
 // Whether the path exists and can be accessed.
 bool is_there(const std::string& path);
 
+// The message for an errno value.
 std::string error_text(int error);
 
 }  // namespace hemiola

@@ -26,7 +26,7 @@ class PageSums {
 
  private:
   const std::vector<uint32_t> sums_;
-  std::vector<std::atomic<bool>> fits_;
+  std::vector<std::atomic<bool>> fits_;  // by page: it has been verified
 };
 
 }  // namespace hemiola

@@ -56,7 +56,7 @@ class SafetensorsWriter {
   uint32_t crc32() const { return crc_; }
 
  private:
-  void drain();
+  void drain();  // writes the buffer to the file
 
   Publisher file_;
   std::vector<std::byte> buffer_;

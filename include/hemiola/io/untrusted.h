@@ -24,10 +24,11 @@ int open_regular_file(const std::string& path, int flags);
 // The content of a regular file; empty if there is none or it cannot be read.
 std::string read_regular_file(const std::string& path);
 
-// A cache holds arrays of indexes that training uses without checking them, so a cache that came in
-// an archive must not be used. mark_as_made_here() records the inode number and the change time of
-// a new file in `folder`. The file system chooses both, so copying or unpacking does not keep them.
-// It throws DiskError if it cannot write.
+// A cache of parsed training data holds arrays of indexes that training uses without checking them,
+// so a cache that was made elsewhere must not be used. mark_as_made_here() records the inode number
+// and the change time of a new file in `folder`. The file system chooses both, so copying or
+// unpacking does not keep them. It throws DiskError if it cannot write. was_made_here() checks that
+// they still match.
 void mark_as_made_here(const std::string& folder);
 bool was_made_here(const std::string& folder);
 

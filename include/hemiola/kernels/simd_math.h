@@ -12,6 +12,7 @@ namespace hemiola {
 namespace {
 
 template <size_t W>
+// The integer register with as many lanes as Floats<W>.
 using Ints = typename Pack<W>::Bits;
 
 template <size_t W>

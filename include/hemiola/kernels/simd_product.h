@@ -3,7 +3,8 @@
 // A BLAS needs contiguous matrices, but the rows of a table are scattered in memory. This follows
 // Goto, van de Geijn: Anatomy of High-Performance Matrix Multiplication (2008). The right factor is
 // first packed into panels (Packed::pack_rows or pack_columns). Packed::multiply then accumulates
-// tiles of the result in registers, and reads the left factor in place.
+// tiles of the result in registers, and reads the left factor in place. kWidth is the number of
+// floats in a register.
 #pragma once
 
 #include <utility>
@@ -49,6 +50,8 @@ HEMIOLA_INLINE void transpose(Floats<kWidth> (&x)[kWidth]) {
 
 // Computes the columns of the product that belong to one panel. left.from<R>(i, k) returns a cursor
 // over the left factor, whose [r] is element (i + r, k) and whose next() advances to column k + 1.
+// Left::kDepth is the number of columns to process in one pass, and Left::rows(v) is the height of
+// a tile that is v registers wide.
 template <class Left>
 struct ProductPanel {
   Left left;
@@ -57,9 +60,9 @@ struct ProductPanel {
   size_t apart;  // the stride of the panel's rows
   size_t n;      // the number of columns to write
   float scale;
-  float* c;
-  size_t ld;
-  bool add;
+  float* c;   // the result
+  size_t ld;  // the row stride of c
+  bool add;   // add to c instead of overwriting it
 
   template <size_t V, size_t R>
   HEMIOLA_INLINE void tile(size_t i) const {

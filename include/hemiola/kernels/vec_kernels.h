@@ -11,7 +11,7 @@ namespace hemiola {
 
 // For all kernels: n may be 0, pointers need no alignment, and ranges do not overlap unless allowed
 // below. Other threads may read or change the same floats meanwhile: a kernel reads and writes each
-// float once, and the last writer wins. No kernel calls out, blocks or throws.
+// float once, and the last writer wins. No kernel calls other code, blocks or throws.
 struct VecKernels {
   static const VecKernels plain, baseline, avx2, avx512;  // kernels/vec.h
 
@@ -21,7 +21,8 @@ struct VecKernels {
   void (*axpy)(float* to, float a, const float* from, size_t n) = nullptr;  // to += a * from
   float (*dot)(const float* x, const float* y, size_t n) = nullptr;
 
-  // delta = value - base, then base = value. Returns whether any delta differs from +0.
+  // For a cached row `value` whose last synchronised state is `base`: delta = value - base, then
+  // base = value. Returns whether any delta differs from +0.
   bool (*take_delta)(const float* value, float* base, float* delta, size_t n) = nullptr;
 
   // Rebases a cached row and keeps its local changes: value = fresh + (value - base), then base =

@@ -24,7 +24,8 @@ constexpr size_t kWidth = HEMIOLA_SIMD;
 
 #define HEMIOLA_INLINE inline __attribute__((always_inline))
 
-// W floats in a register. Loads and stores need no alignment.
+// W floats in a register. `Value` is the register, `Place` is the same in memory (it needs no
+// alignment), and `Bits` has an integer in each lane.
 template <size_t W>
 struct Pack {
   typedef float Value __attribute__((vector_size(W * 4)));
@@ -68,6 +69,7 @@ HEMIOLA_INLINE void sweep(size_t n, size_t i, Part& part) {
   }
 }
 
+// A kernel for sweep() that copies an array.
 struct CopyPart {
   float* to;
   const float* from;
@@ -114,7 +116,7 @@ struct EachWidth {
   }
 };
 
-// A sum for each width of register.
+// Accumulates a sum during sweep(), in one register for each width.
 struct Total {
   EachWidth<Floats> sums;
 

@@ -17,6 +17,7 @@
 
 namespace hemiola {
 
+// The folder of one checkpoint, and its number.
 struct CheckpointPlace {
   std::string path;
   uint32_t sequence = 0;
@@ -26,8 +27,8 @@ std::string checkpoint_name(uint32_t sequence);  // "ckpt-000007"
 std::string part_file(uint32_t node);            // "node-1.json", a node's partial manifest
 
 // Returns the path of `checkpoints` in a run's folder. If checkpoint.dir is set, this is a symbolic
-// link to a folder whose name ends with the run's random mark (run_folder.h). Throws Error for a
-// link to any other place.
+// link to a folder whose name ends with the run's random id (the mark of run_folder.h). Throws
+// Error for a link to any other place.
 std::string checkpoints_of_run(const std::string& run);
 
 // Lists the checkpoints, oldest first. Damaged ones are included, and symbolic links are not.
@@ -68,9 +69,9 @@ struct NumberRange {
   bool has(uint32_t number) const { return from <= number && number < upto; }
 };
 // Removes the checkpoints before `newest`, except for the latest `keep - 1` that have a manifest
-// and are not in `useless`. The manifest is deleted first, so an interrupted removal leaves a
-// folder that is recognisably incomplete. Errors are ignored. REQUIRES: no checkpoint is being
-// written.
+// and whose numbers are not in `useless`, the range of those known to be damaged. The manifest is
+// deleted first, so an interrupted removal leaves a folder that is recognisably incomplete. Errors
+// are ignored. REQUIRES: no checkpoint is being written.
 void remove_old(const std::string& folder, uint32_t newest, uint32_t keep, const FileStore& store,
                 NumberRange useless = {});
 void remove_checkpoint(const std::string& checkpoint, const FileStore& store);

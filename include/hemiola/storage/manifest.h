@@ -49,13 +49,14 @@ struct Shard {
 
 struct StoredTable {
   std::string name;
-  uint32_t rows = 0;           // 0 for a sparse table, as in TableSpec
+  uint32_t rows = 0;           // 0 for a sparse table (any 64-bit id is a key)
   uint32_t columns = 0;        // floats of a row that belong to the model
   uint32_t state_columns = 0;  // floats of a row that belong to the optimiser
-  std::vector<RowKind> kinds;  // as in JobTable
+  std::vector<RowKind> kinds;  // what the rows stand for (row_names.h)
   StoredFile names;            // has an empty name if the rows are only numbered
   std::vector<Shard> shards;
-  // The optimizer that the state belongs to, such as "adagrad". It is empty for a table that adds.
+  // The optimizer that the state belongs to, such as "adagrad". It is empty for a table without an
+  // optimizer, to whose rows updates are simply added.
   std::string optimizer = {};
   // As in JobTable. The stamps are the last of the state columns.
   bool exact = false;
@@ -91,7 +92,8 @@ struct Manifest {
   static constexpr uint32_t kVersion = 3;
 
   // The version of the file that was read. to_json() always writes kVersion. Checkpoints of version
-  // 2 have two passes for each epoch and no restart points.
+  // 2 record their progress differently: as two passes for each epoch, and without the snapshots
+  // from which a program's loop restarts.
   uint32_t version = kVersion;
 
   std::string job;
@@ -99,18 +101,18 @@ struct Manifest {
   std::map<std::string, std::string> settings;  // of the job, as `key=value` would set them
   std::map<std::string, double> facts;  // numbers needed to use the model, such as the mean rating
   std::vector<StoredTable> tables;      // in order of TableId
-  StoredFile known;                     // has an empty name if there is no such file
+  StoredFile known;                     // known.txt; has an empty name if there is none
 
   // The remaining fields describe the run, and are set only in checkpoints.
   uint32_t sequence = 0;  // the checkpoint's number, from 1; 0 for a model
-  std::string scheme;
+  std::string scheme;     // how the workers synchronised, such as "ssp(3)"
   uint64_t seed = 0;
-  uint32_t clock = 0;  // of the slowest worker
+  uint32_t clock = 0;  // the slowest worker's count of steps
   uint32_t nodes = 1;
   uint32_t workers = 1;              // on each node
-  uint32_t planned_workers = 1;      // the number of workers that the blocks were planned for
+  uint32_t planned_workers = 1;      // the data were cut into blocks for this many workers
   uint64_t examples = 0;             // in a pass over the training data
-  uint64_t data = 0;                 // digest of the training data
+  uint64_t data = 0;                 // a hash of the training data
   bool averages = false;             // whether the files hold replicas instead of shards
   std::vector<StoredFile> replicas;  // by node
   StoredProgress progress_log;       // which work is done
@@ -125,7 +127,8 @@ struct Manifest {
   bool has_other_data(uint64_t digest, uint64_t example_count) const {
     return version >= 3 ? data != digest : examples != example_count;
   }
-  // How many blocks of the unfinished epoch were done when the checkpoint was taken.
+  // How many blocks (units of work) of the unfinished epoch were done when the checkpoint was
+  // taken.
   size_t unfinished_blocks() const;
   uint32_t epoch() const { return static_cast<uint32_t>(epochs.size()); }
 };
@@ -141,6 +144,7 @@ std::string to_json(const Manifest& manifest);
 // which lists only that node's shards.
 Manifest parse_manifest(std::string_view text, const std::string& path, bool part = false);
 
+// The names of the files that are listed at the top. `rank` is the N in them.
 std::string shard_name(const std::string& table, uint32_t rank);
 std::string replicas_name(uint32_t rank);
 std::string names_file_name(const std::string& table);

@@ -57,7 +57,8 @@ class ModelReader {
   void each_row(const StoredTable& table, const RowVisitor& visit) const;
   // Maps row names to row numbers. The result is empty if the rows have no names.
   Dictionary names(const StoredTable& table) const;
-  // The content of known.txt (see manifest.h), or an empty string if the model has none.
+  // The content of known.txt, which lists the training examples that predictions should exclude, or
+  // an empty string if the model has none.
   std::string known() const;
 
  private:

@@ -23,8 +23,8 @@ using Drafts = std::vector<std::unique_ptr<Publisher>>;
 StoredFile write_names(const std::string& folder, const JobTable& table,
                        const FileStore& store = disk(), Drafts* drafts = nullptr);
 
-// Returns what write_names() would return, without writing. Comparing this with a manifest shows
-// whether the names have changed.
+// Returns what write_names() would return, without writing. Comparing this with the entry in a
+// checkpoint's manifest (manifest.h) shows whether the names have changed.
 StoredFile names_file_of(const JobTable& table);
 
 // Returns a dictionary that maps each name to its row. Throws Error if the file is damaged or a

@@ -14,7 +14,8 @@
 namespace hemiola {
 
 // Returns the name of a row, which stays valid until the next call. The function is empty if the
-// table's rows are only numbered. A row may have an empty name, as the inverse of a relation does.
+// table's rows are only numbered. A row may have an empty name, such as the row for the inverse of
+// a relation in a knowledge graph.
 using RowNames = std::function<std::string_view(uint32_t row)>;
 
 // A contiguous range of rows that stand for the same kind of thing. For example, a table may hold
@@ -42,7 +43,7 @@ struct JobTable {
 // What a checkpoint records about the job's data, in order to detect changes on resume.
 struct JobData {
   std::vector<JobTable> tables;
-  uint64_t examples = 0;  // digest of the examples, or 0 if it is unknown
+  uint64_t examples = 0;  // a hash of the training examples, or 0 if it is unknown
 };
 
 }  // namespace hemiola

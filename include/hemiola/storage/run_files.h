@@ -13,13 +13,15 @@ namespace hemiola {
 // user's own files in the folder may be of any kind.
 void check_run_folder(const std::string& folder);
 
-// Extracts the run's mark (run_folder.h) from the content of the file `lock`. Returns an empty
-// string if the file is empty, and throws Error if it was not written by a run.
+// Extracts the run's mark, a random id (run_folder.h), from the content of the file `lock`. Returns
+// an empty string if the file is empty, and throws Error if it was not written by a run.
 std::string mark_in(const std::string& lock_text, const std::string& path);
 
-// Saves the job as `job.toml` in the run's folder, for a run that was started from a data file.
-// Returns false, and changes nothing, if the folder has a `job.toml` that no run has written.
+// Saves the job as `job.toml` in the run's folder, for a run that was started from a data file
+// instead of a job file. Returns false, and changes nothing, if the folder has a `job.toml` that no
+// run has written.
 bool write_job_of_run(const std::string& folder, const std::string& text);
+// Removes `job.toml` if a run has written it.
 void remove_job_of_run(const std::string& folder);
 
 // Whether a run has written into the folder, even one that was killed immediately.

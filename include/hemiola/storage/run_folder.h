@@ -19,7 +19,8 @@
 
 namespace hemiola {
 
-// One process's hold on a run's folder. All static methods throw Error on failure.
+// A run's folder, which this process keeps locked while the object lives. All static methods throw
+// Error on failure.
 class RunFolder {
  public:
   // Begins a run under the next free number in `runs`. Concurrent callers get different numbers.
@@ -47,7 +48,9 @@ class RunFolder {
  private:
   explicit RunFolder(std::string path);
 
+  // Creates the folder if necessary, and opens its lock file.
   bool open(bool wait);
+  // Writes the mark into the lock file, and makes this process's lock a shared one.
   void write_mark_and_share(const std::string& mark);
 
   std::string path_, mark_;
@@ -56,17 +59,18 @@ class RunFolder {
   std::set<std::string> preexisting_;  // files that existed before the run and must be kept
 };
 
+// Whether the folder has results of a run: metrics, a summary, a model or a checkpoint.
 bool has_run(const std::string& folder);
 // Whether a process on any machine that sees the folder is working on the run.
 bool is_alive(const std::string& folder);
 
 // The size in bytes of a file, or of all files below a folder.
 uint64_t size_of(const std::string& path);
-// The size of all that remove() deletes. Throws Error where check_run_folder() does.
+// The size of all that remove() deletes. Throws Error where check_run_folder() of run_files.h does.
 uint64_t size_of_run(const std::string& folder);
 
 // Lists the numbered runs in `folder`, newest first, followed by `folder` itself if it contains a
-// run (as with --out).
+// run (as when the user has named the folder with --out).
 std::vector<std::string> runs_in(const std::string& folder);
 
 // Resolves NAME, NAME/7 or a path, as typed by a user, to the folder of a run. If there are several

@@ -1,8 +1,8 @@
 // Settings that an earlier version spelled differently, or that no longer exist.
 //
-// Old names occur in job files, on command lines, and in the manifests of saved models and
-// checkpoints. They are translated where they enter the program, all by the same table, so the rest
-// of the program knows only the current names.
+// Old names occur in job files, on command lines, and in the manifests (descriptions) of saved
+// models and checkpoints. They are translated where they enter the program, all by the same table,
+// so the rest of the program knows only the current names.
 #pragma once
 
 #include <map>

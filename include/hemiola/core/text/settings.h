@@ -3,7 +3,7 @@
 //
 // A setting can be written in a job file or as key=value on the command line, is listed by `hemiola
 // options`, and needs a good error message when it is wrong. All of this follows from a single
-// declaration, which a component writes beside its struct of options:
+// declaration, which a component writes next to its struct of options:
 //
 //   void declare(Settings& s, MfOptions& o) {
 //     s.add("model.dim", o.dim, "floats per user and per item").from(1, 4096);
@@ -36,7 +36,9 @@ using Words = std::vector<std::pair<std::string_view, E>>;
 
 class Setting {
  public:
+  // `flag` is a bool, `whole` an integer, and `table` a map from names to values, as in TOML.
   enum class Kind : uint8_t { flag, whole, real, text, table };
+  // How many files the value names.
   enum class Path : uint8_t { none, one, several };
 
   // The following functions refine a declaration and can be chained.
