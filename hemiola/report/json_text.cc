@@ -134,7 +134,7 @@ Json::Object event_json(const CheckpointSaved& e) {
 }
 
 Json::Object event_json(const NodeKilled& e) {
-  return {{"event", "node_killed"}, {"node", e.node}, {"signal", e.signal}};
+  return {{"event", "node_killed"}, {"node", e.node}, {"signal", static_cast<uint32_t>(e.signal)}};
 }
 
 Json::Object event_json(const WaitingForDiskSpace& e) {
