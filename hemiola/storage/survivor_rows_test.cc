@@ -21,7 +21,7 @@ struct MergeSurvivorRows : testing::Test {
     for (uint32_t n = 0; n < 2; ++n) {
       std::vector<float> rows = {1.0F + n, 10.0F + n, 3.0F + n, 30.0F + n};
       const auto view = [&](uint32_t number) {
-        return PartitionView{number, 2 - number, 2, {rows.data()}, 31, 2, number, 2};
+        return PartitionView{number, 2 - number, 2, {rows.data()}, {}, 2, number, 2};
       };
       SurvivorTable table{partitions, {{0, 5 - n, view(0)}, {1, 5 + n, view(1)}}};
       table.detach();
