@@ -65,8 +65,10 @@ int main(int argc, char** argv) try {
   const uint32_t height = 2 * std::max(run.workers(), 4), width = height * 3 / 2 + 1;
   const Data data = read(argv[1], height, width);
   const hemiola::Init init = hemiola::uniform(-0.1, 0.1);
-  auto users = run.table("users", {data.users, kDim, init, 0, height});
-  auto items = run.table("items", {data.items, kDim, init, 0, width});
+  auto users =
+      run.table("users", {.rows = data.users, .dim = kDim, .init = init, .partitions = height});
+  auto items =
+      run.table("items", {.rows = data.items, .dim = kDim, .init = init, .partitions = width});
 
   const auto mean_squared_error = [&](const std::vector<std::vector<Rating>>& blocks, bool learns) {
     std::vector<uint32_t> sizes;
