@@ -19,6 +19,7 @@ constexpr uint32_t kStamps = 1 << 22;  // float arithmetic is exact in this rang
 constexpr size_t kRecentCopies = 16;
 constexpr size_t kLine = 16;  // floats in a cache line
 constexpr size_t kAhead = 4;
+constexpr uint32_t kLongestLead = (1U << 30) - 1;  // steps; clocks have 31 bits
 
 void check_keys(const TableSpec& spec, const Keys& keys) {
   if (spec.sparse()) return;
@@ -125,9 +126,10 @@ void RowCopies::read(Parameters& from, TableId table, std::span<const Key> keys,
 
 // The mean of the replicas has no optimizer state, so that comes from this worker's own replica.
 void RowCopies::read_for_program(WorkerGeneration& generation, TableId table,
-                                 std::span<const Key> keys, std::span<float> into) {
+                                 std::span<const Key> keys, std::span<float> into,
+                                 table::ReadKind kind) {
   if (keys.empty()) return;
-  if (Client* client = client_of(generation)) return client->pull(table, keys, into);
+  if (Client* client = client_of(generation)) return client->pull(table, keys, into, kind);
   read(for_reading(generation), table, keys, into);
   const size_t length = declared_.table(table).length, dim = declared_.table(table).spec.values();
   if (!config_.sync.averages() || position_.changed || dim == length) return;
@@ -166,16 +168,39 @@ std::shared_ptr<RowCopies::Copies> RowCopies::free_copies(WorkerGeneration& gene
   return found ? found : all.emplace_back(std::make_shared<Copies>());
 }
 
+std::span<const Key> RowCopies::make_room(WorkerGeneration& generation, TableId table,
+                                          const Keys& keys, bool with_base, Copies& copies) {
+  Client* const client = client_of(generation);
+  table::DistinctKeys& distinct = client ? client->distinct_keys(table) : distinct_;
+  distinct.find(keys.all);
+  copies.places.assign(distinct.places().begin(), distinct.places().end());
+  const size_t floats = distinct.keys().size() * declared_.table(table).length;
+  auto& memory = copies.memory;
+  memory.resize(std::max(memory.size(), (with_base ? 2 : 1) * floats + kLine));
+  const size_t ahead = -reinterpret_cast<uintptr_t>(memory.data()) / sizeof(float) % kLine;
+  copies.values = {&memory[ahead], floats};
+  return distinct.keys();
+}
+
 template <class Float>
-RowsOf<Float> RowCopies::take(TableId table, const Keys& keys) {
+RowsOf<Float> RowCopies::view_of(TableId table, std::shared_ptr<Copies> copies) const {
+  RowsOf<Float> view;
+  view.values_ = copies->values.data();
+  view.places_ = copies->places.data();
+  view.length_ = view.stride_ = declared_.table(table).length;
+  view.size_ = copies->places.size();
+  view.memory_ = std::move(copies);
+  return view;
+}
+
+template <class Float>
+RowsOf<Float> RowCopies::take(TableId table, const Keys& keys, table::ReadKind kind) {
   constexpr bool kEdits = !std::is_const_v<Float>;
   const bool races =
       config_.max_nodes() == 1 && config_.sync.updates == SyncOptions::Updates::lockfree;
   const bool in_place = kEdits && !config_.sync.averages() && (is_alone() || races);
   check_keys(declared_.table(table).spec, keys);
   RowsOf<Float> taken;
-  taken.length_ = taken.stride_ = declared_.table(table).length;
-  taken.size_ = keys.all.size();
   slot_.until_done([&](WorkerGeneration& generation) {
     require_trustworthy_reads(generation);
     const auto copies = free_copies(generation, table);
@@ -184,34 +209,63 @@ RowsOf<Float> RowCopies::take(TableId table, const Keys& keys) {
       copies->places.resize(keys.all.size());
       std::ranges::transform(keys.all, copies->places.begin(),
                              [](Key key) { return static_cast<uint32_t>(key.value); });
+      taken = view_of<Float>(table, copies);
       taken.values_ = own->base;
       taken.stride_ = own->stride;
-    } else {
-      Client* const client = client_of(generation);
-      table::DistinctKeys& distinct = client ? client->distinct_keys(table) : distinct_;
-      distinct.find(keys.all);
-      copies->places.assign(distinct.places().begin(), distinct.places().end());
-      if (kEdits) copies->keys.assign(distinct.keys().begin(), distinct.keys().end());
-      const size_t floats = distinct.keys().size() * declared_.table(table).length;
-      auto& memory = copies->memory;
-      memory.resize(std::max(memory.size(), (kEdits ? 2 : 1) * floats + kLine));
-      const size_t ahead = -reinterpret_cast<uintptr_t>(memory.data()) / sizeof(float) % kLine;
-      copies->values = {&memory[ahead], floats};
-      read_for_program(generation, table, distinct.keys(), copies->values);
-      if (kEdits) std::ranges::copy(copies->values, copies->base = &memory[ahead + floats]);
-      taken.values_ = copies->values.data();
+      return;
     }
-    taken.places_ = copies->places.data();
-    taken.memory_ = copies;
+    const std::span<const Key> distinct = make_room(generation, table, keys, kEdits, *copies);
+    if (kEdits) copies->keys.assign(distinct.begin(), distinct.end());
+    const std::span<float> rows = copies->values;
+    read_for_program(generation, table, distinct, rows, kind);
+    if (kEdits) std::ranges::copy(rows, copies->base = rows.data() + rows.size());
+    taken = view_of<Float>(table, copies);
   });
   return taken;
 }
 
-Pulled RowCopies::pull(TableId table, const Keys& keys) { return take<const float>(table, keys); }
+Pulled RowCopies::pull(TableId table, const Keys& keys, table::ReadKind kind) {
+  return take<const float>(table, keys, kind);
+}
+
+template <class Part>
+void RowCopies::check_parts(std::span<const Part> parts) const {
+  std::vector<bool> is_named(declared_.tables().size());
+  for (const Part& part : parts) {
+    const TableSpec& spec = declared_.table(part.table.id()).spec;
+    if (is_named[part.table.id().value]) {
+      throw Error(
+          fmt::format("table `{}` occurs twice in one call; join its lists of keys", spec.name));
+    }
+    is_named[part.table.id().value] = true;
+    check_keys(spec, part.keys);
+  }
+}
+
+std::vector<Pulled> RowCopies::pull(std::span<const TableKeys> parts, table::ReadKind kind) {
+  check_parts(parts);
+  std::vector<Pulled> pulled;
+  slot_.until_done([&](WorkerGeneration& generation) {
+    require_trustworthy_reads(generation);
+    Client* const client = client_of(generation);
+    std::vector<Client::Read> reads;
+    pulled.clear();
+    for (const auto& [table, keys] : parts) {
+      const auto copies = free_copies(generation, table.id());
+      const auto distinct = make_room(generation, table.id(), keys, false, *copies);
+      reads.push_back({table.id(), distinct, copies->values});
+      if (!client) read_for_program(generation, table.id(), distinct, copies->values);
+      pulled.push_back(view_of<const float>(table.id(), copies));
+    }
+    if (client) client->pull(reads, kind);
+  });
+  return pulled;
+}
 
 Edited RowCopies::edit(TableId table, const Keys& keys) {
   const DeclaredTable& declared = declared_.table(table);
-  if (!declared.exact && declared.spec.optimizer.adds()) return take<float>(table, keys);
+  if (!declared.exact && declared.spec.optimizer.adds())
+    return take<float>(table, keys, table::ReadKind::pull);
   throw Error(fmt::format("`{}` {}: use push(), not edit()", declared.spec.name,
                           declared.exact ? "is exact" : "has an optimizer"));
 }
@@ -365,16 +419,9 @@ void RowCopies::set_learning_rate(TableId table, double rate) {
   progress_of(table).learning_rate = rate;
 }
 
-// The gradients are checked here, because they would otherwise fail on the node that applies them.
-OptimizerStep RowCopies::next_step(TableId table, std::span<const float> gradients) {
+OptimizerStep RowCopies::next_step(TableId table) {
   const TableSpec& spec = declared_.table(table).spec;
   if (spec.optimizer.adds()) return {};
-  if (!vec().all_finite(gradients.data(), gradients.size())) {
-    throw Error(fmt::format("training diverged: a gradient for `{}` is NaN or infinite; lower the "
-                            "learning rate, or look for extreme values in the data",
-                            spec.name),
-                ErrorCode::diverged);
-  }
   if (spec.optimizer.kind == RowOptimizer::Kind::adam) pushed_with_adam_.insert(table.value);
   OptimizerProgress& progress = progress_of(table);
   const float rate = progress.learning_rate < 0 ? spec.optimizer.learning_rate
@@ -382,7 +429,7 @@ OptimizerStep RowCopies::next_step(TableId table, std::span<const float> gradien
   return optimizer_step(spec.optimizer, rate, ++progress.pushes);
 }
 
-void RowCopies::push(TableId table, const Keys& keys, std::span<const float> updates) {
+void RowCopies::check_push(TableId table, const Keys& keys, std::span<const float> updates) const {
   const DeclaredTable& declared = declared_.table(table);
   if (updates.size() != keys.all.size() * declared.length) {
     throw Error(fmt::format("a push of {} floats to {} rows of table `{}`: each row needs {}",
@@ -392,14 +439,64 @@ void RowCopies::push(TableId table, const Keys& keys, std::span<const float> upd
     throw Error(fmt::format("`{}` is exact, so push to it only in blocks() or in once()",
                             declared.spec.name));
   }
-  check_keys(declared.spec, keys);
-  const OptimizerStep step = next_step(table, updates);
+  // The gradients are checked here, because they would otherwise fail on the node that applies
+  // them.
+  if (!declared.spec.optimizer.adds() && !vec().all_finite(updates.data(), updates.size())) {
+    throw Error(fmt::format("training diverged: a gradient for `{}` is NaN or infinite; lower the "
+                            "learning rate, or look for extreme values in the data",
+                            declared.spec.name),
+                ErrorCode::diverged);
+  }
+}
+
+void RowCopies::push(TableId table, const Keys& keys, std::span<const float> updates) {
+  check_keys(declared_.table(table).spec, keys);
+  check_push(table, keys, updates);
+  push_checked(table, keys, updates);
+}
+
+void RowCopies::push_checked(TableId table, const Keys& keys, std::span<const float> updates) {
+  const DeclaredTable& declared = declared_.table(table);
+  const OptimizerStep step = next_step(table);
   slot_.until_done([&](WorkerGeneration& generation) {
     Client* client = client_of(generation);
     if (!client || declared.exact) return add(generation, table, keys.all, updates, nullptr);
     if (generation.catching_up() || keys.all.empty()) return;
     client->push(table, keys.all, updates, step);
     position_.changed = true;
+  });
+}
+
+void RowCopies::push(std::span<const TableUpdates> parts) {
+  check_parts(parts);
+  for (const auto& [table, keys, updates] : parts) check_push(table.id(), keys, updates);
+  // The other tables are changed in place, and their changes travel together when the step ends.
+  const bool has_client = !config_.sync.averages() && !declared_.rotates();
+  std::vector<Client::Update> pushes;
+  for (const auto& [table, keys, updates] : parts) {
+    if (!has_client || declared_.table(table.id()).exact) {
+      push_checked(table.id(), keys, updates);
+    } else if (const OptimizerStep step = next_step(table.id()); !keys.all.empty()) {
+      pushes.push_back({table.id(), keys.all, updates, step});
+    }
+  }
+  if (pushes.empty()) return;
+  slot_.until_done([&](WorkerGeneration& generation) {
+    if (generation.catching_up()) return;
+    client_of(generation)->push(pushes);
+    position_.changed = true;
+  });
+}
+
+void RowCopies::prefetch(std::span<const TableKeys> parts, uint32_t steps) {
+  check_parts(parts);
+  std::vector<Client::Use> uses;
+  for (const auto& [table, keys] : parts) uses.push_back({table.id(), keys.all});
+  slot_.try_once([&](WorkerGeneration& generation) {
+    Client* const client = client_of(generation);
+    if (!client) return;  // replicas have all rows, and rotating partitions follow the blocks
+    const Clock first = client->clock() + static_cast<int32_t>(std::min(steps, kLongestLead));
+    client->intend(uses, first, first + 1);
   });
 }
 

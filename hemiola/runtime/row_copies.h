@@ -51,11 +51,14 @@ class RowCopies {
 
   // The calls of Run, Table and KeySampler.
   void add_replica(const std::string& name, std::span<float> values);
-  Pulled pull(TableId table, const Keys& keys);
+  Pulled pull(TableId table, const Keys& keys, table::ReadKind kind);
+  std::vector<Pulled> pull(std::span<const TableKeys> parts, table::ReadKind kind);
   Edited edit(TableId table, const Keys& keys);
   void push(TableId table, const Keys& keys, std::span<const float> updates);
+  void push(std::span<const TableUpdates> parts);
   void set_learning_rate(TableId table, double rate);
   void prefetch(TableId table, const Keys& keys, uint32_t steps);
+  void prefetch(std::span<const TableKeys> parts, uint32_t steps);
   std::vector<float> values(TableId table);
   std::vector<int64_t> draw(uint32_t sampler, uint32_t count);
 
@@ -127,15 +130,25 @@ class RowCopies {
                             Access access);
   Client* client_of(WorkerGeneration& generation) const;
   std::vector<PartitionView> own_partitions(WorkerGeneration& generation, TableId table) const;
-  OptimizerStep next_step(TableId table, std::span<const float> gradients);
+  // Throws Error if a table occurs twice, or has no row with one of the keys.
+  template <class Part>
+  void check_parts(std::span<const Part> parts) const;
+  void check_push(TableId table, const Keys& keys, std::span<const float> updates) const;
+  OptimizerStep next_step(TableId table);
+  void push_checked(TableId table, const Keys& keys, std::span<const float> updates);
   template <class Float>
-  RowsOf<Float> take(TableId table, const Keys& keys);
+  RowsOf<Float> take(TableId table, const Keys& keys, table::ReadKind kind);
+  // Gives `copies` room for the rows of the distinct keys, and returns these keys.
+  std::span<const Key> make_room(WorkerGeneration& generation, TableId table, const Keys& keys,
+                                 bool with_base, Copies& copies);
+  template <class Float>
+  RowsOf<Float> view_of(TableId table, std::shared_ptr<Copies> copies) const;
   std::shared_ptr<Copies> free_copies(WorkerGeneration& generation, TableId table);
   void push_edit(WorkerGeneration& generation, TableId table,
                  const std::shared_ptr<Copies>& copies);
   void read(Parameters& from, TableId table, std::span<const Key> keys, std::span<float> into);
   void read_for_program(WorkerGeneration& generation, TableId table, std::span<const Key> keys,
-                        std::span<float> into);
+                        std::span<float> into, table::ReadKind kind = table::ReadKind::pull);
   // Adds `values` times `factor`. With `base` it adds the difference, and sets base to `values`.
   void add(WorkerGeneration& generation, TableId table, std::span<const Key> keys,
            std::span<const float> values, float* base, float factor = 1);

@@ -33,7 +33,10 @@ Init values(std::vector<float> row_after_row) {
           std::make_shared<const std::vector<float>>(std::move(row_after_row))};
 }
 
-Pulled Table::pull(const Keys& keys) const { return rows_->pull(id_, keys); }
+Pulled Table::pull(const Keys& keys) const { return rows_->pull(id_, keys, table::ReadKind::pull); }
+Pulled Table::lookup(const Keys& keys) const {
+  return rows_->pull(id_, keys, table::ReadKind::lookup);
+}
 Edited Table::edit(const Keys& keys) const { return rows_->edit(id_, keys); }
 void Table::push(const Keys& keys, std::span<const float> updates) const {
   rows_->push(id_, keys, updates);
@@ -116,6 +119,17 @@ void Run::state_in_place(const std::string& name, std::span<std::byte> bytes) {
     }
     std::memcpy(bytes.data(), saved.data(), bytes.size());
   });
+}
+
+std::vector<Pulled> Run::pull(const std::vector<TableKeys>& parts) {
+  return worker_.rows.pull(parts, table::ReadKind::pull);
+}
+std::vector<Pulled> Run::lookup(const std::vector<TableKeys>& parts) {
+  return worker_.rows.pull(parts, table::ReadKind::lookup);
+}
+void Run::push(const std::vector<TableUpdates>& parts) { worker_.rows.push(parts); }
+void Run::prefetch(const std::vector<TableKeys>& parts, uint32_t steps) {
+  worker_.rows.prefetch(parts, steps);
 }
 
 Loop<int> Run::epochs(int count) {

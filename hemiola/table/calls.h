@@ -23,6 +23,10 @@ struct TableCall : Call {
   NodeId waited_for{UINT32_MAX};  // out: the node whose message ended the wait
 };
 
+// A pull may subscribe to the rows that it fetches, for which their owner has to store them. A
+// look-up takes only temporary copies, and so never creates a row of a sparse table.
+enum class ReadKind : uint8_t { pull, lookup };
+
 // Asks for rows that the worker cannot use yet. Done when it can.
 struct FetchCall : TableCall {
   FetchCall() : TableCall(Operation::fetch) {}
@@ -30,8 +34,12 @@ struct FetchCall : TableCall {
   TableId table;
   Clock needed;  // the rows must contain all updates of earlier clocks
   Access access = Access::read;
+  ReadKind kind = ReadKind::pull;
   std::vector<Key> keys;        // rows to cache, or partitions that must move to this node
   std::vector<Key> leased_out;  // own rows that another node has leased, and must give back
+  // Fetches from other tables, which are not posted themselves. They are handled in the same event,
+  // so that their messages share frames, and this call is done when all are.
+  std::vector<FetchCall*> companions;
 
   // Out, for each of `keys`: the row, and its slot in the cache, which is pinned for the worker.
   std::vector<float*> rows;
@@ -47,13 +55,20 @@ struct RemoteUpdates {
   OptimizerStep step;
 };
 
-// Done when the updates are in the cached copies and on their way, unless too many are in flight.
-struct PushCall : TableCall {
-  PushCall() : TableCall(Operation::push) {}
+// What a push has for one table.
+struct TablePush {
+  bool empty() const { return remote.keys.empty() && owned.empty(); }
 
   TableId table;
   RemoteUpdates remote;
   std::vector<OwnedRow> owned;  // rows of this node that the worker has changed itself
+};
+
+// Done when the updates are in the cached copies and on their way, unless too many are in flight.
+struct PushCall : TableCall {
+  PushCall() : TableCall(Operation::push) {}
+
+  std::vector<TablePush> parts;  // at least one; some may be empty
 };
 
 // Announces rows that the worker will use soon (cache/intents.h). It is done at once.

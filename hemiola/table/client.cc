@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 
 #include "hemiola/error.h"
 #include "hemiola/table/access/rotated_access.h"
@@ -57,30 +58,65 @@ table::ReadTime Client::read_time(TableId table) const {
   return {clock_, options.sabotage == Sabotage::bound_off_by_one ? needed + -1 : needed};
 }
 
-void Client::pull(TableId table, std::span<const Key> keys, std::span<float> out) {
-  table::TableAccess& rows = access(table, keys);
-  const TableSpec& spec = tables_.options(table).spec;
-  if (keys.empty() && out.empty()) return;
-  if (keys.empty() || out.empty() || out.size() % keys.size() != 0 ||
-      out.size() / keys.size() > spec.row_length) {
-    throw Error(
-        fmt::format("a pull of {} floats for {} rows of table `{}`: its rows have {} floats each",
-                    out.size(), keys.size(), spec.name, spec.row_length));
+void Client::pull(TableId table, std::span<const Key> keys, std::span<float> out,
+                  table::ReadKind kind) {
+  pull(std::array{Read{table, keys, out}}, kind);
+}
+
+void Client::pull(std::span<const Read> reads, table::ReadKind kind) {
+  fetches_.clear();
+  for (const auto& [table, keys, out] : reads) {
+    table::TableAccess& rows = access(table, keys);
+    const TableSpec& spec = tables_.options(table).spec;
+    if (keys.empty() && out.empty()) continue;
+    if (keys.empty() || out.empty() || out.size() % keys.size() != 0 ||
+        out.size() / keys.size() > spec.row_length) {
+      throw Error(
+          fmt::format("a pull of {} floats for {} rows of table `{}`: its rows have {} floats each",
+                      out.size(), keys.size(), spec.name, spec.row_length));
+    }
+    table::FetchCall* const fetch = rows.begin_pull(read_time(table), kind, keys, out);
+    if (fetch != nullptr) fetches_.push_back(fetch);
   }
-  rows.pull(read_time(table), keys, out);
+  while (!fetches_.empty()) {
+    calls_->fetch(fetches_, clock_);
+    for (table::FetchCall*& fetch : fetches_) fetch = access_[fetch->table.value]->continue_pull();
+    std::erase(fetches_, nullptr);
+  }
 }
 
 void Client::push(TableId table, std::span<const Key> keys, std::span<const float> updates,
                   OptimizerStep step) {
-  table::TableAccess& rows = access(table, keys);
-  const uint32_t length = tables_[table].format.pushed_length();
-  if (updates.size() != keys.size() * length) {
-    throw Error(
-        fmt::format("a push of {} floats for {} rows of table `{}`: it needs {} floats for each",
-                    updates.size(), keys.size(), tables_.options(table).spec.name, length));
+  push(std::array{Update{table, keys, updates, step}});
+}
+
+// All waiting comes before the first change, so the end of the generation finds the pushes to all
+// tables either done or not begun.
+void Client::push(std::span<const Update> pushes) {
+  bool reports = false;
+  for (const auto& [table, keys, updates, step] : pushes) {
+    table::TableAccess& rows = access(table, keys);
+    const uint32_t length = tables_[table].format.pushed_length();
+    if (updates.size() != keys.size() * length) {
+      throw Error(
+          fmt::format("a push of {} floats for {} rows of table `{}`: it needs {} floats for each",
+                      updates.size(), keys.size(), tables_.options(table).spec.name, length));
+    }
+    has_strict_updates_ |= tables_.options(table).staleness.strict;
+    if (keys.empty()) continue;
+    rows.prepare_push(read_time(table), keys);
+    reports |= rows.reports_pushes();
   }
-  has_strict_updates_ |= tables_.options(table).staleness.strict;
-  if (!keys.empty()) rows.push(read_time(table), keys, updates, step);
+  table::PushCall* const call =
+      reports ? &calls_->next_push(pushes[0].table, pushes.size()) : nullptr;
+  for (size_t i = 0; i < pushes.size(); ++i) {
+    const auto& [table, keys, updates, step] = pushes[i];
+    table::TableAccess& rows = *access_[table.value];
+    if (!keys.empty())
+      rows.push(keys, updates, step, rows.reports_pushes() ? &call->parts[i] : nullptr);
+  }
+  if (call && !std::ranges::all_of(call->parts, &table::TablePush::empty))
+    calls_->post(*call, clock_);
 }
 
 void Client::rows(TableId table, std::span<const Key> keys, Access how, std::span<float*> out) {
@@ -119,12 +155,19 @@ std::optional<Parameters::Direct> Client::direct(TableId id) const {
 }
 
 void Client::intend(TableId table, std::span<const Key> keys, Clock first, Clock last) {
-  table::TableAccess& rows = access(table, keys);
-  if (tables_[table].is_local || last <= clock_ || keys.empty()) return;
-  intents_.push_back({table, first, last, rows.keys_to_announce(keys)});
-  if (intents_.back().keys.empty()) return intents_.pop_back();
+  intend(std::array{Use{table, keys}}, first, last);
+}
+
+void Client::intend(std::span<const Use> uses, Clock first, Clock last) {
+  const size_t before = intents_.size();
+  for (const auto& [table, keys] : uses) {
+    table::TableAccess& rows = access(table, keys);
+    if (tables_[table].is_local || last <= clock_ || keys.empty()) continue;
+    intents_.push_back({table, first, last, rows.keys_to_announce(keys)});
+    if (intents_.back().keys.empty()) intents_.pop_back();
+  }
   // Later intents travel with the next tick.
-  if (first > clock_ + 1) return;
+  if (intents_.size() == before || first > clock_ + 1) return;
   table::IntendCall& call = calls_->next_intend();
   call.intents.swap(intents_);
   calls_->post(call, clock_);

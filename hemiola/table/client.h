@@ -52,13 +52,30 @@ class Client final : public SampledRows {
 
   // Copies the rows, one after the other, to `out`. It may have room for whole rows, or only for
   // their first columns. Keys may repeat, but distinct keys are cheaper.
-  void pull(TableId table, std::span<const Key> keys, std::span<float> out);
+  void pull(TableId table, std::span<const Key> keys, std::span<float> out,
+            table::ReadKind kind = table::ReadKind::pull);
   // Applies the table's optimizer to the rows. `updates` has a whole row for each key if the table
   // simply adds its updates (it has no optimizer), and otherwise a gradient of the row's values.
   // Keys may repeat. This worker sees the result at once, and others when it has ticked, or
   // earlier. If the call throws, it has changed nothing.
   void push(TableId table, std::span<const Key> keys, std::span<const float> updates,
             OptimizerStep step = {});
+
+  // The same for several tables at once, whose messages to a node then share a frame.
+  // REQUIRES: no table occurs twice.
+  struct Read {
+    TableId table;
+    std::span<const Key> keys;
+    std::span<float> out;
+  };
+  struct Update {
+    TableId table;
+    std::span<const Key> keys;
+    std::span<const float> updates;
+    OptimizerStep step;
+  };
+  void pull(std::span<const Read> reads, table::ReadKind kind);
+  void push(std::span<const Update> pushes);
 
   // For a caller that removes repetitions before a pull: prefetch() and push() share its results.
   // They are valid until the next call of either.
@@ -79,6 +96,12 @@ class Client final : public SampledRows {
   // A hint that this worker will use the rows while its clock is in [first, last). It returns at
   // once and takes effect just in time, so it may be given far ahead.
   void intend(TableId table, std::span<const Key> keys, Clock first, Clock last) override;
+  // The same for several tables at once.
+  struct Use {
+    TableId table;
+    std::span<const Key> keys;
+  };
+  void intend(std::span<const Use> uses, Clock first, Clock last);
   // The same for the present clock.
   void prefetch(TableId table, std::span<const Key> keys) {
     intend(table, keys, clock_, clock_ + 1);
@@ -128,6 +151,7 @@ class Client final : public SampledRows {
   std::unique_ptr<table::CallPoster> calls_;
   std::vector<std::unique_ptr<table::TableAccess>> access_;  // by table
   std::vector<table::Intent> intents_;                       // to be sent with the next call
+  std::vector<table::FetchCall*> fetches_;                   // that the current pull waits for
   SamplerSet samplers_;
 };
 

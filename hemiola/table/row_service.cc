@@ -224,21 +224,21 @@ void RowService::advance(Clock complete, bool at_barrier) {
 
 void RowService::fetch(FetchCall& call) {
   CacheParts& parts = cache_of(call.worker);
-  if (wanted_.hot_rows) wanted_.hot_rows->count(call.keys);
+  if (wanted_.hot_rows && call.kind == ReadKind::pull) wanted_.hot_rows->count(call.keys);
   server_.reclaim(call.leased_out, &call);
   const auto guard = parts.cache.lock();
   parts.fetcher.fetch(call);
   parts.evictor.finish();
 }
 
-void RowService::push(PushCall& call) {
+void RowService::push(const TableCall& call, TablePush& part) {
   UpdateSender& sender = cache_of(call.worker).sender;
   sender.set_author(call.worker, call.clock);
-  sender.push(call.remote);
+  sender.push(part.remote);
   sender.finish();
-  note_changes(call.owned, context_.place.self);
-  call.remote.keys.clear();
-  call.owned.clear();
+  note_changes(part.owned, context_.place.self);
+  part.remote.keys.clear();
+  part.owned.clear();
 }
 
 void RowService::intend(const TableCall& call, std::vector<Intent>& intents) {

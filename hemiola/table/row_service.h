@@ -38,7 +38,7 @@ class RowService final : public TableService {
   void advance(Clock complete, bool at_barrier) override;
 
   void fetch(FetchCall& call) override;
-  void push(PushCall& call) override;
+  void push(const TableCall& call, TablePush& part) override;
   void intend(const TableCall& call, std::vector<Intent>& intents) override;
   void flush(const FlushCall& call, RowUses& uses) override;
   std::optional<NodeId> backlog() const override;

@@ -50,7 +50,7 @@ class TableService {
 
   // The calls of workers (calls.h). A fetch may complete when its `missing` has become 0.
   virtual void fetch(FetchCall& call) = 0;
-  virtual void push(PushCall& call) = 0;
+  virtual void push(const TableCall& call, TablePush& part) = 0;
   virtual void intend(const TableCall& call, std::vector<Intent>& intents) = 0;
   virtual void flush(const FlushCall& call, RowUses& uses) = 0;
   // Returns a node that lags so far behind in confirming this node's updates that workers must

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 namespace hemiola::table {
 namespace {
 
@@ -9,15 +11,26 @@ using Operation = TableCall::Operation;
 
 constexpr Duration kLongWait = seconds(10);
 
+bool has_all_rows(const FetchCall& call) {
+  const auto is_served = [](const FetchCall* fetch) { return fetch->missing == 0; };
+  return is_served(&call) && std::ranges::all_of(call.companions, is_served);
+}
+
 }  // namespace
 
 void WorkerCalls::take(TableCall& call) {
   if (call.operation == Operation::fetch) {
     auto& fetch = static_cast<FetchCall&>(call);
     services_[fetch.table.value]->fetch(fetch);
+    for (FetchCall* const companion : fetch.companions) {
+      companion->worker = call.worker;
+      companion->clock = call.clock;
+      services_[companion->table.value]->fetch(*companion);
+    }
   } else if (call.operation == Operation::push) {
-    auto& push = static_cast<PushCall&>(call);
-    services_[push.table.value]->push(push);
+    for (TablePush& part : static_cast<PushCall&>(call).parts) {
+      if (!part.empty()) services_[part.table.value]->push(call, part);
+    }
   } else if (call.operation == Operation::intend) {
     for (const auto& service : services_)
       service->intend(call, static_cast<IntendCall&>(call).intents);
@@ -84,7 +97,7 @@ std::optional<NodeId> WorkerCalls::backlog() const {
 bool WorkerCalls::may_complete(const TableCall& call) const {
   switch (call.operation) {
     case Operation::fetch:
-      return static_cast<const FetchCall&>(call).missing == 0;
+      return has_all_rows(static_cast<const FetchCall&>(call));
     case Operation::push:
     case Operation::release:
       return !backlog();

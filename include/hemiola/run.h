@@ -131,6 +131,17 @@ class Run {
   void state(const std::string& name, std::function<std::string()> save,
              std::function<void(std::string_view)> load);
 
+  // The calls of Table for several tables at once. Their requests to a node travel together, so a
+  // pull waits for one round trip and not for one per table. No table may occur twice, and the
+  // results are in the order of the tables. If a part of a push is invalid, nothing is pushed.
+  //
+  //   const std::vector<Pulled> rows = run.pull({{users, user_ids}, {items, item_ids}});
+  //   run.push({{users, user_ids, user_gradients}, {items, item_ids, item_gradients}});
+  std::vector<Pulled> pull(const std::vector<TableKeys>& parts);
+  std::vector<Pulled> lookup(const std::vector<TableKeys>& parts);
+  void push(const std::vector<TableUpdates>& parts);
+  void prefetch(const std::vector<TableKeys>& parts, uint32_t steps = 1);
+
   // Loops from which a process can continue.
 
   // The numbers 0 to count - 1, or from the job's current epoch on. The end of an epoch is a

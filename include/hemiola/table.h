@@ -128,6 +128,10 @@ class Table {
   // Returns copies of the rows, after waiting until they are as fresh as the scheme demands. They
   // always contain this worker's own pushes. The state of the table's optimizer is left out.
   Pulled pull(const Keys& keys) const;
+  // Like pull(), but it never makes a sparse table store a row, which pull() and prefetch() do
+  // under the schemes and placements that keep lasting copies. It is meant for evaluation on
+  // unknown ids.
+  Pulled lookup(const Keys& keys) const;
   // Adds `updates` to the rows, one row after the other. Keys may repeat. If the table has an
   // optimizer, `updates` are gradients of `dim` floats, and each row takes one step with the sum of
   // its gradients.
@@ -155,6 +159,17 @@ class Table {
 
   runtime::RowCopies* rows_;
   TableId id_;
+};
+
+// One table's part in Run::pull(), lookup() and prefetch(), and in Run::push().
+struct TableKeys {
+  Table table;
+  Keys keys;
+};
+struct TableUpdates {
+  Table table;
+  Keys keys;
+  std::span<const float> updates;
 };
 
 // Draws random rows of a table, for example negative samples. The engine chooses the rows, so it

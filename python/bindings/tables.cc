@@ -2,14 +2,16 @@
 // their numbers.
 //
 // A pull or a push sweeps the processor's caches, after which each line of Python costs many times
-// what it does in a tight loop. So these two take the script's arguments as they are, and accept
+// what it does in a tight loop. So these calls take the script's arguments as they are, and accept
 // the usual case themselves. For anything else they decline, and python/hemiola/_parameter_server
 // converts the arguments or says what is wrong with them.
 #include <nanobind/ndarray.h>
 #include <nanobind/stl/tuple.h>
+#include <nanobind/stl/vector.h>
 
 #include <algorithm>
 #include <cstring>
+#include <deque>
 #include <utility>
 
 #include "hemiola/core/hash.h"
@@ -104,24 +106,62 @@ class ReadyArray {
   bool is_ready_ = false;
 };
 
-// Returns None if the ids need conversion. The engine gives each distinct row once, whereas an
-// array needs a row for every id, so the rows are copied.
+// An array with room for a row of each id.
+nb::object array_for(const ReadyArray<int64_t>& ids, size_t dim, const NumPy& numpy) {
+  nb::list shape;
+  for (const Py_ssize_t length : ids.shape()) shape.append(length);
+  shape.append(dim);
+  return numpy.empty(shape, numpy.float32);
+}
+
+// The engine gives each distinct row once, whereas an array needs a row for every id.
+void copy_rows(const Pulled& rows, const PythonArray<float>& out) {
+  if (rows.size() == 0) return;
+  const size_t dim = rows[0].size();
+  float* const to = out.exactly(rows.size() * dim).data();
+  for (size_t i = 0; i < rows.size(); ++i) copy_row(rows[i], to + i * dim);
+}
+
+// Returns None if the ids need conversion.
 nb::object pull_rows(PythonWorker& self, const NumPy& numpy, size_t table, size_t dim,
                      nb::handle id_array) {
   const ReadyArray<int64_t> ids(id_array, numpy, numpy.int64);
   if (!ids) return nb::none();
-  nb::list shape;
-  for (const Py_ssize_t length : ids.shape()) shape.append(length);
-  shape.append(dim);
-  nb::object result = numpy.empty(shape, numpy.float32);
+  nb::object result = array_for(ids, dim, numpy);
   const PythonArray<float> out(result);
-  self.call_for_effect([&](Run&) {
-    const Pulled rows = self.tables().at(table).pull(ids.all());
-    if (rows.size() == 0) return;
-    float* const to = out.exactly(rows.size() * rows[0].size()).data();
-    for (size_t i = 0; i < rows.size(); ++i) copy_row(rows[i], to + i * dim);
-  });
+  self.call_for_effect([&](Run&) { copy_rows(self.tables().at(table).pull(ids.all()), out); });
   return result;
+}
+
+// A table's number, its `dim`, and ids.
+using PullPart = std::tuple<size_t, size_t, nb::object>;
+
+// Returns a list with an array for each part, or None if any ids need conversion.
+nb::object pull_tables(PythonWorker& self, const NumPy& numpy, const std::vector<PullPart>& parts,
+                       bool is_lookup) {
+  std::deque<ReadyArray<int64_t>> ids;
+  std::deque<PythonArray<float>> outs;
+  nb::list results;
+  for (const auto& [table, dim, id_array] : parts) {
+    if (!ids.emplace_back(id_array, numpy, numpy.int64)) return nb::none();
+    const nb::object result = array_for(ids.back(), dim, numpy);
+    outs.emplace_back(result);
+    results.append(result);
+  }
+  self.call_for_effect([&](Run& run) {
+    std::vector<TableKeys> keys;
+    for (size_t i = 0; i < parts.size(); ++i)
+      keys.push_back({self.tables().at(std::get<0>(parts[i])), ids[i].all()});
+    const std::vector<Pulled> rows = is_lookup ? run.lookup(keys) : run.pull(keys);
+    for (size_t i = 0; i < parts.size(); ++i) copy_rows(rows[i], outs[i]);
+  });
+  return results;
+}
+
+bool can_push(const ReadyArray<int64_t>& ids, const ReadyArray<float>& updates, size_t dim) {
+  return ids && updates && updates.shape().size() == ids.shape().size() + 1 &&
+         std::ranges::equal(ids.shape(), updates.shape().first(ids.shape().size())) &&
+         std::cmp_equal(updates.shape().back(), dim);
 }
 
 // Returns false, and pushes nothing, if an array needs conversion, if the shapes do not fit, or if
@@ -131,15 +171,49 @@ bool push_rows(PythonWorker& self, const NumPy& numpy, size_t table, size_t dim,
                nb::handle id_array, nb::handle update_array) {
   const ReadyArray<int64_t> ids(id_array, numpy, numpy.int64);
   const ReadyArray<float> updates(update_array, numpy, numpy.float32);
-  if (!ids || !updates || updates.shape().size() != ids.shape().size() + 1 ||
-      !std::ranges::equal(ids.shape(), updates.shape().first(ids.shape().size())) ||
-      std::cmp_not_equal(updates.shape().back(), dim)) {
-    return false;
-  }
+  if (!can_push(ids, updates, dim)) return false;
   return self.call([&](Run&) {
     if (adds && !vec().all_finite(updates.all().data(), updates.all().size())) return false;
     self.tables().at(table).push(ids.all(), updates.all());
     return true;
+  });
+}
+
+// The arguments of push_rows() for one table.
+using PushPart = std::tuple<size_t, size_t, bool, nb::object, nb::object>;
+
+// Returns false, and pushes nothing, if push_rows() would do so for any part.
+bool push_tables(PythonWorker& self, const NumPy& numpy, const std::vector<PushPart>& parts) {
+  std::deque<ReadyArray<int64_t>> ids;
+  std::deque<ReadyArray<float>> updates;
+  for (const auto& [table, dim, adds, id_array, update_array] : parts) {
+    ids.emplace_back(id_array, numpy, numpy.int64);
+    updates.emplace_back(update_array, numpy, numpy.float32);
+    if (!can_push(ids.back(), updates.back(), dim)) return false;
+  }
+  return self.call([&](Run& run) {
+    std::vector<TableUpdates> pushes;
+    for (size_t i = 0; i < parts.size(); ++i) {
+      const auto& [table, dim, adds, id_array, update_array] = parts[i];
+      const std::span<const float> floats = updates[i].all();
+      if (adds && !vec().all_finite(floats.data(), floats.size())) return false;
+      pushes.push_back({self.tables().at(table), ids[i].all(), floats});
+    }
+    run.push(pushes);
+    return true;
+  });
+}
+
+// Each part is a table's number and an array of int64.
+void prefetch_tables(PythonWorker& self, const std::vector<std::tuple<size_t, nb::object>>& parts,
+                     uint32_t steps) {
+  std::deque<Ids> ids;
+  for (const auto& [table, id_array] : parts) ids.emplace_back(id_array);
+  self.call_for_effect([&](Run& run) {
+    std::vector<TableKeys> keys;
+    for (size_t i = 0; i < parts.size(); ++i)
+      keys.push_back({self.tables().at(std::get<0>(parts[i])), ids[i].all()});
+    run.prefetch(keys, steps);
   });
 }
 
@@ -177,11 +251,10 @@ void bind_tables(nb::module_& m, nb::class_<PythonWorker>& worker) {
   worker.def("table", declare_table)
       .def("pull", pull_rows, nb::arg(), nb::arg(), nb::arg(), nb::arg().none())
       .def("push", push_rows, nb::arg(), nb::arg(), nb::arg(), nb::arg(), nb::arg().none(),
-           nb::arg().none());
-  worker.def("prefetch", [](PythonWorker& self, size_t table, nb::handle array, uint32_t steps) {
-    const Ids ids(array);
-    self.call_for_effect([&](Run&) { self.tables().at(table).prefetch(ids.all(), steps); });
-  });
+           nb::arg().none())
+      .def("pull_tables", pull_tables)
+      .def("push_tables", push_tables)
+      .def("prefetch_tables", prefetch_tables);
   worker.def("set_learning_rate", [](PythonWorker& self, size_t table, double rate) {
     self.call_for_effect([&](Run&) { self.tables().at(table).set_learning_rate(rate); });
   });

@@ -28,7 +28,8 @@ from ._core import Error
 from ._engine import Engine, whole_number
 from ._exact_steps import ExactSteps
 from ._parameter_server.declarations import RowOptimizer
-from ._parameter_server.table import KeySampler, Table, number_of
+from ._parameter_server.table import (KeySampler, Table, number_of, prefetch_tables, pull_tables,
+                                      push_tables)
 from ._publish import publish
 
 Stateful = TypeVar("Stateful")
@@ -130,6 +131,24 @@ class Run:
     def sampler(self, table: Table, weights: Any = None) -> KeySampler:
         """Declares a sampler of a table with `rows`, in proportion to `weights` or uniform."""
         return KeySampler(self._engine, table, weights)
+
+    # Several tables in one request to each node
+
+    def pull(self, ids: Mapping[Table, Any]) -> dict[Table, np.ndarray]:
+        """Table.pull() for each table, with one round trip for all of them."""
+        return pull_tables(self._engine, ids, is_lookup=False)
+
+    def lookup(self, ids: Mapping[Table, Any]) -> dict[Table, np.ndarray]:
+        """Table.lookup() for each table, with one round trip for all of them."""
+        return pull_tables(self._engine, ids, is_lookup=True)
+
+    def push(self, pushes: Mapping[Table, tuple[Any, Any]]) -> None:
+        """Table.push() of (ids, updates) to each table. If one is invalid, nothing is pushed."""
+        push_tables(self._engine, pushes)
+
+    def prefetch(self, ids: Mapping[Table, Any], steps: int = 1) -> None:
+        """Table.prefetch() for each table."""
+        prefetch_tables(self._engine, ids, steps)
 
     # Loops
 

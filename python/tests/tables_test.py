@@ -52,6 +52,21 @@ def test_pushes_add_up_and_a_pull_creates_no_rows(run):
     assert (table.pull(EXTREME_IDS) == expected).all()
 
 
+def test_several_tables_take_one_call_and_a_wrong_part_changes_none(run):
+    a, b = run.table("a", dim=2), run.table("b", init=hemiola.constant(5), optimizer=hemiola.SGD(1))
+    run.prefetch({a: EXTREME_IDS, b: ["x"]}, steps=2)
+    run.push({a: (EXTREME_IDS, numbered(5, 2)), b: (["x", "x"], [[1], [2]])})
+    for wrong in (["x"], [[np.nan]]), (["x"], [1, 2]), ["x"]:
+        refusal(run.push, {a: ([7], [[1, 1]]), b: wrong})
+    for wrong in [a], {"a": [1]}, {a: [1.5]}, {a: None}:
+        refusal(run.pull, wrong)
+    for read in run.pull, run.lookup:
+        rows = read({b: [["x", "y"]], a: EXTREME_IDS})
+        assert (rows[a] == numbered(5, 2)).all() and rows[b].tolist() == [[[2], [5]]]
+    assert run.pull({}) == {} and a.lookup([7]).tolist() == [[0, 0]]
+    assert (run.count_rows(a), run.count_rows(b)) == (5, 1)
+
+
 def test_ids_and_updates_come_in_any_container_layout_and_shape(run):
     table = run.table("t", rows=6, dim=2, init=numbered(6, 2))
     ids, unaligned = np.array([4, 2, 0]), np.zeros(25, np.uint8)[1:].view(np.int64)

@@ -109,7 +109,7 @@ class NodeUnderFire {
     }
     intend_.intents.push_back({kTable, Clock{0}, Clock{100}, {Key{0}, remote[0], remote[1]}});
     on(CallPosted{&intend_});
-    push_.remote = {{remote[0], remote[2]}, std::vector<float>(4, 1), {}};
+    push_.parts = {{kTable, {{remote[0], remote[2]}, std::vector<float>(4, 1), {}}, {}}};
     if (!rotates) on(CallPosted{&push_});
     tick_.clock = Clock{1};
     tick_.uses.resize(1);

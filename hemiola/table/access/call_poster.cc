@@ -26,7 +26,8 @@ CallPoster::~CallPoster() {
   for (const auto& call : intends_) finish(*call);
   for (const auto& call : pushes_) {
     finish(*call);
-    tables_[call->table].leave_unreported(call->owned, std::move(call->remote));
+    for (TablePush& part : call->parts)
+      tables_[part.table].leave_unreported(part.owned, std::move(part.remote));
   }
   for (const auto& call : flushes_) {
     finish(*call);
@@ -49,9 +50,9 @@ C& CallPoster::next(std::deque<std::unique_ptr<C>>& calls, size_t most, TableId 
   return *calls.back();
 }
 
-PushCall& CallPoster::next_push(TableId table) {
+PushCall& CallPoster::next_push(TableId table, size_t parts) {
   PushCall& call = next(pushes_, kPushesInFlight, table);
-  call.table = table;
+  if (call.parts.size() < parts) call.parts.resize(parts);
   return call;
 }
 
@@ -74,6 +75,13 @@ void CallPoster::post(TableCall& call, Clock clock) {
   port_.post(call);
 }
 
+void CallPoster::fetch(std::span<FetchCall* const> calls, Clock clock) {
+  FetchCall& first = *calls[0];
+  first.companions.assign(calls.begin() + 1, calls.end());
+  post(first, clock);
+  wait(first, first.table, &TableStats::wait_rows);
+}
+
 void CallPoster::wait(TableCall& call, TableId table, Duration TableStats::*kind) {
   if (call.is_done() && call.error.empty()) return;
   const Instant since = port_.now();
@@ -85,7 +93,7 @@ void CallPoster::wait(TableCall& call, TableId table, Duration TableStats::*kind
 }
 
 void CallPoster::wait_for_pushes() {
-  for (const auto& call : pushes_) wait(*call, call->table, &TableStats::wait_rows);
+  for (const auto& call : pushes_) wait(*call, call->parts[0].table, &TableStats::wait_rows);
 }
 
 void CallPoster::wait_for_flushes() {

@@ -7,6 +7,7 @@
 
 #include <deque>
 #include <memory>
+#include <span>
 #include <vector>
 
 #include "hemiola/core/stats.h"
@@ -28,12 +29,14 @@ class CallPoster {
 
   // These return a call to fill and post(). They may wait for an earlier one. A push carries
   // updates, a flush passes on rows that were changed in place, and an intend announces rows that
-  // will be used soon.
-  PushCall& next_push(TableId table);
+  // will be used soon. A push has at least `parts` empty parts, and waiting counts for `table`.
+  PushCall& next_push(TableId table, size_t parts);
   FlushCall& next_flush();
   IntendCall& next_intend();
   // `clock` is the worker's clock: the number of steps that it has completed.
   void post(TableCall& call, Clock clock);
+  // Posts fetches from different tables as one call, and waits for it.
+  void fetch(std::span<FetchCall* const> calls, Clock clock);
 
   // Waits for the call, and adds the waiting time to the field `kind` of this table's statistics.
   void wait(TableCall& call, TableId table, Duration TableStats::*kind);

@@ -22,18 +22,23 @@ void RotatedAccess::rows(ReadTime time, std::span<const Key> keys, Access access
   stats_.pulled_rows += fetch_.fetched;
 }
 
-void RotatedAccess::pull(ReadTime time, std::span<const Key> keys, std::span<float> out) {
+FetchCall* RotatedAccess::begin_pull(ReadTime time, ReadKind, std::span<const Key> keys,
+                                     std::span<float> out) {
   const size_t columns = out.size() / keys.size();
   pointers_.resize(keys.size());
   rows(time, keys, Access::read, pointers_);
   for (size_t i = 0; i < keys.size(); ++i) vec().copy(&out[i * columns], pointers_[i], columns);
+  return nullptr;
 }
 
-void RotatedAccess::push(ReadTime time, std::span<const Key> keys, std::span<const float> updates,
-                         OptimizerStep) {
-  const size_t length = table_.format.length();
+void RotatedAccess::prepare_push(ReadTime time, std::span<const Key> keys) {
   pointers_.resize(keys.size());
   rows(time, keys, Access::write, pointers_);
+}
+
+void RotatedAccess::push(std::span<const Key> keys, std::span<const float> updates, OptimizerStep,
+                         TablePush*) {
+  const size_t length = table_.format.length();
   for (size_t i = 0; i < keys.size(); ++i) {
     const LatchGuard guard(*table_.latches, pointers_[i]);
     vec().add(pointers_[i], &updates[i * length], length);

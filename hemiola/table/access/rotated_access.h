@@ -12,9 +12,13 @@ class RotatedAccess final : public TableAccess {
  public:
   RotatedAccess(NodeTable& table, CallPoster& calls, TableStats& stats);
 
-  void pull(ReadTime time, std::span<const Key> keys, std::span<float> out) override;
-  void push(ReadTime time, std::span<const Key> keys, std::span<const float> updates,
-            OptimizerStep step) override;
+  FetchCall* begin_pull(ReadTime time, ReadKind kind, std::span<const Key> keys,
+                        std::span<float> out) override;
+  FetchCall* continue_pull() override { return nullptr; }
+  void prepare_push(ReadTime time, std::span<const Key> keys) override;
+  void push(std::span<const Key> keys, std::span<const float> updates, OptimizerStep step,
+            TablePush* report) override;
+  bool reports_pushes() const override { return false; }
   void rows(ReadTime time, std::span<const Key> keys, Access access,
             std::span<float*> out) override;
   // Sets out[i] to 1 if this node currently owns partition keys[i], and otherwise to 0.

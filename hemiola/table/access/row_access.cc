@@ -1,6 +1,7 @@
 #include "hemiola/table/access/row_access.h"
 
 #include <algorithm>
+#include <array>
 
 namespace hemiola::table {
 namespace {
@@ -75,12 +76,8 @@ void RowAccess::find_copies(ReadTime time, Use&& use) {
   }
 }
 
-void RowAccess::fetch_missing(ReadTime time) {
-  const size_t missing = fetch_.keys.size() + fetch_.leased_out.size();
-  if (missing == 0) return;
-  fetch_.needed = time.needed;
-  calls_.post(fetch_, time.clock);
-  calls_.wait(fetch_, table_.id, &TableStats::wait_rows);
+void RowAccess::count_fetched(ReadTime time) {
+  const size_t missing = missing_rows();
   stats_.missed_rows += missing;
   stats_.remote_rows += missing;
   stats_.pulled_rows += missing;
@@ -91,23 +88,45 @@ void RowAccess::fetch_missing(ReadTime time) {
   }
 }
 
-void RowAccess::pull(ReadTime time, std::span<const Key> keys, std::span<float> out) {
-  const size_t columns = out.size() / keys.size();
-  const size_t part = kPullPartBytes / table_.format.float_form().bytes() + 1;
-  for (size_t first = 0; first < keys.size(); first += part) {
-    pull_part(time, keys.subspan(first, std::min(part, keys.size() - first)), &out[first * columns],
-              columns);
-  }
+FetchCall* RowAccess::begin_pull(ReadTime time, ReadKind kind, std::span<const Key> keys,
+                                 std::span<float> out) {
+  pull_ = {time, keys, out.data(), out.size() / keys.size()};
+  fetch_.needed = time.needed;
+  // All rows of a dense table exist, so a look-up may as well subscribe to them.
+  fetch_.kind = table_.options.spec.sparse() ? kind : ReadKind::pull;
+  return pull_parts();
 }
 
-void RowAccess::pull_part(ReadTime time, std::span<const Key> keys, float* out, size_t columns) {
+FetchCall* RowAccess::continue_pull() {
+  count_fetched(pull_.time);
+  finish_part();
+  return pull_parts();
+}
+
+FetchCall* RowAccess::pull_parts() {
+  const size_t longest = kPullPartBytes / table_.format.float_form().bytes() + 1;
   const auto copy = vec().copy;
-  find_own(keys, false);
-  list_remote_keys(time, keys);
-  find_copies(time, [&](size_t position, uint32_t slot) {
-    copy(out + position * columns, cache_.value(slot), columns);
-  });
-  fetch_missing(time);
+  for (; !pull_.keys.empty(); finish_part()) {
+    const std::span<const Key> keys = pull_.keys.first(std::min(longest, pull_.keys.size()));
+    find_own(keys, false);
+    list_remote_keys(pull_.time, keys);
+    find_copies(pull_.time,
+                [&, out = pull_.out, columns = pull_.columns](size_t position, uint32_t slot) {
+                  copy(out + position * columns, cache_.value(slot), columns);
+                });
+    if (missing_rows() > 0) return &fetch_;
+  }
+  return nullptr;
+}
+
+// Copies the fetched rows and this node's own.
+void RowAccess::finish_part() {
+  const auto copy = vec().copy;
+  const std::span<const Key> keys = pull_.keys.first(own_.size());
+  const size_t columns = pull_.columns;
+  float* const out = pull_.out;
+  pull_.keys = pull_.keys.subspan(keys.size());
+  pull_.out += keys.size() * columns;
   if (!fetch_.keys.empty()) {
     const auto guard = cache_.lock_shared();
     for (size_t i = 0; i < fetch_.keys.size(); ++i) {
@@ -134,7 +153,12 @@ void RowAccess::rows(ReadTime time, std::span<const Key> keys, Access access,
     pinned.push_back(slot);
     out[position] = cache_.value(slot);
   });
-  fetch_missing(time);
+  if (missing_rows() > 0) {
+    fetch_.needed = time.needed;
+    fetch_.kind = ReadKind::pull;
+    calls_.fetch(std::array{&fetch_}, time.clock);
+    count_fetched(time);
+  }
   for (size_t i = 0; i < fetch_.keys.size(); ++i) {
     pinned.push_back(fetch_.slots[i]);
     out[fetched_positions_[i]] = fetch_.rows[i];
@@ -164,42 +188,43 @@ std::span<const float> RowAccess::sum_repeated(std::span<const float> updates) {
   return sums_;
 }
 
-void RowAccess::push(ReadTime time, std::span<const Key> all_keys,
-                     std::span<const float> all_updates, OptimizerStep step) {
+void RowAccess::prepare_push(ReadTime time, std::span<const Key> keys) {
+  distinct_.find(keys);
+  // A strict table's owner holds pushes back, so the worker needs a copy to see its own.
+  if (table_.uses_own_rows_in_place()) return;
+  pointers_.resize(distinct_.keys().size());
+  rows(time, distinct_.keys(), Access::read, pointers_);
+}
+
+void RowAccess::push(std::span<const Key>, std::span<const float> all_updates, OptimizerStep step,
+                     TablePush* report) {
   const RowFormat& format = table_.format;
   const size_t length = format.pushed_length();
-  distinct_.find(all_keys);
   const std::span<const Key> keys = distinct_.keys();
-  // A strict table's owner holds pushes back, so the worker needs a copy to see its own.
-  if (!table_.uses_own_rows_in_place()) {
-    pointers_.resize(keys.size());
-    rows(time, keys, Access::read, pointers_);
-  }
-  PushCall* const call = table_.is_local ? nullptr : &calls_.next_push(table_.id);
   const std::span<const float> updates = sum_repeated(all_updates);
   find_own(keys, true);
   const bool reports = reports_changes();
-  std::vector<float>* const remote_values = call ? &call->remote.values : nullptr;
-  if (call && remote_values->size() < keys.size() * length)
-    remote_values->resize(keys.size() * length);
+  RemoteUpdates* const remote = report ? &report->remote : nullptr;
+  if (remote && remote->values.size() < keys.size() * length)
+    remote->values.resize(keys.size() * length);
   const auto copy = vec().copy;
   for (size_t i = 0; i < keys.size(); ++i) {
     if (i + kPrefetchDistance < keys.size())
       prefetch_row(own_[i + kPrefetchDistance].values, format.length());
     if (!is_in_place(own_[i].partition)) {
-      copy(&(*remote_values)[call->remote.keys.size() * length], &updates[i * length], length);
-      call->remote.keys.push_back(keys[i]);
+      copy(&remote->values[remote->keys.size() * length], &updates[i * length], length);
+      remote->keys.push_back(keys[i]);
       continue;
     }
     const LatchGuard guard(*table_.latches, own_[i].values);
     format.apply(format.pushed_kind(), step, own_[i].values, &updates[i * length]);
-    if (reports) call->owned.push_back(own_[i]);
+    if (reports) report->owned.push_back(own_[i]);
   }
-  if (call == nullptr || (call->remote.keys.empty() && call->owned.empty())) return;
-  stats_.pushed_rows += call->remote.keys.size();
-  stats_.bytes_out += call->remote.keys.size() * (format.key_bytes() + length * sizeof(float));
-  call->remote.step = step;
-  calls_.post(*call, time.clock);
+  if (report == nullptr) return;
+  stats_.pushed_rows += remote->keys.size();
+  stats_.bytes_out += remote->keys.size() * (format.key_bytes() + length * sizeof(float));
+  remote->step = step;
+  report->table = table_.id;
 }
 
 void RowAccess::here(ReadTime time, std::span<const Key> keys, std::span<uint8_t> out) {

@@ -16,9 +16,13 @@ class RowAccess final : public TableAccess {
   RowAccess(TableSet& tables, NodeTable& table, CallPoster& calls, TableStats& stats);
   ~RowAccess() override;
 
-  void pull(ReadTime time, std::span<const Key> keys, std::span<float> out) override;
-  void push(ReadTime time, std::span<const Key> keys, std::span<const float> updates,
-            OptimizerStep step) override;
+  FetchCall* begin_pull(ReadTime time, ReadKind kind, std::span<const Key> keys,
+                        std::span<float> out) override;
+  FetchCall* continue_pull() override;
+  void prepare_push(ReadTime time, std::span<const Key> keys) override;
+  void push(std::span<const Key> keys, std::span<const float> updates, OptimizerStep step,
+            TablePush* report) override;
+  bool reports_pushes() const override { return !table_.is_local; }
   void rows(ReadTime time, std::span<const Key> keys, Access access,
             std::span<float*> out) override;
   void here(ReadTime time, std::span<const Key> keys, std::span<uint8_t> out) override;
@@ -42,8 +46,11 @@ class RowAccess final : public TableAccess {
   // Calls use(position, slot) for each remote key with a fresh copy. Lists the others in `fetch_`.
   template <class Use>
   void find_copies(ReadTime time, Use&& use);
-  void fetch_missing(ReadTime time);
-  void pull_part(ReadTime time, std::span<const Key> keys, float* out, size_t columns);
+  size_t missing_rows() const { return fetch_.keys.size() + fetch_.leased_out.size(); }
+  void count_fetched(ReadTime time);
+  // Reads parts of `pull_` until one has to wait for `fetch_`, and returns that.
+  FetchCall* pull_parts();
+  void finish_part();
   std::span<const float> sum_repeated(std::span<const float> updates);
 
   TableSet& tables_;
@@ -55,6 +62,13 @@ class RowAccess final : public TableAccess {
   RowFinder finder_;
   RowUses uses_;
   FetchCall fetch_;
+  // What is left of the current pull.
+  struct Pull {
+    ReadTime time;
+    std::span<const Key> keys;
+    float* out = nullptr;
+    size_t columns = 0;
+  } pull_;
 
   // Scratch space. Positions are those in the caller's list of keys.
   std::span<const OwnedRow> own_;  // by position

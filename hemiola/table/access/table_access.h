@@ -24,9 +24,17 @@ class TableAccess {
  public:
   virtual ~TableAccess() = default;
 
-  virtual void pull(ReadTime time, std::span<const Key> keys, std::span<float> out) = 0;
-  virtual void push(ReadTime time, std::span<const Key> keys, std::span<const float> updates,
-                    OptimizerStep step) = 0;
+  // A pull goes as far as it can without waiting, so that several tables can wait together. These
+  // two return the call that must be done before continue_pull(), or nullptr if `out` is complete.
+  virtual FetchCall* begin_pull(ReadTime time, ReadKind kind, std::span<const Key> keys,
+                                std::span<float> out) = 0;
+  virtual FetchCall* continue_pull() = 0;
+  // A push waits only in prepare_push(), which changes nothing. push() then takes the same keys,
+  // and leaves in `report` what the event loop has to do. That is nullptr unless reports_pushes().
+  virtual void prepare_push(ReadTime time, std::span<const Key> keys) = 0;
+  virtual void push(std::span<const Key> keys, std::span<const float> updates, OptimizerStep step,
+                    TablePush* report) = 0;
+  virtual bool reports_pushes() const = 0;
   // Returns pointers to the rows, so that the worker can use them in place.
   virtual void rows(ReadTime time, std::span<const Key> keys, Access access,
                     std::span<float*> out) = 0;

@@ -52,8 +52,9 @@ class CachePolicy {
 
   // For how many clocks a temporary copy is kept; 0: until it is evicted. Under lossy compression
   // copies are kept, because dropping one costs a message with its accumulated rounding errors.
+  // Without a staleness bound, only the end of its lifetime makes a node fetch the row again.
   int32_t lifetime_of_temporary() const {
-    if (placement_.adapts()) return 1;
+    if (placement_.adapts() || !rule_.bounded()) return 1;
     return fits_ || lossy_ ? 0 : rule_.bound + 1;
   }
   // Workers' changes of copies may wait for a few steps, so that repeated changes travel together.

@@ -42,8 +42,9 @@ void RowFetcher::fetch(FetchCall& call) {
     const bool is_on_its_way =
         copy.pulls_in_flight > 0 && copy.requested >= call.needed && copy.requested <= call.clock;
     if (copy.is_subscribed() || is_on_its_way) continue;
-    const CopyMode mode =
-        wanted_.is_hot(key) ? CopyMode::subscription : table_.policy.mode_on_demand();
+    const CopyMode mode = call.kind == ReadKind::lookup ? CopyMode::temporary
+                          : wanted_.is_hot(key)         ? CopyMode::subscription
+                                                        : table_.policy.mode_on_demand();
     if (mode == CopyMode::temporary) evictor_.keep_for(slot, table_.policy.lifetime_of_temporary());
     request(slot, mode, call.needed);
   }

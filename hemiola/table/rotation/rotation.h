@@ -47,7 +47,7 @@ class Rotation final : public TableService {
   void advance(Clock, bool) override {}
 
   void fetch(FetchCall& call) override;
-  void push(PushCall&) override {}  // workers add to a partition themselves
+  void push(const TableCall&, TablePush&) override {}  // workers add to a partition themselves
   void intend(const TableCall& call, std::vector<Intent>& intents) override;
   void flush(const FlushCall& call, RowUses& uses) override;
 

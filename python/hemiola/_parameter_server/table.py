@@ -4,6 +4,7 @@ Where a row is stored, and how old a value that a worker reads may be, is decide
 scheme. When a node fails, leaves or joins, the calls wait for the new membership and continue.
 """
 
+from collections.abc import Mapping
 from typing import Any
 
 import numpy as np
@@ -83,6 +84,10 @@ class Table:
             rows = self._engine.call("pull", _NUMPY, self._number, self._dim, self._as_ids(ids))
         return rows
 
+    def lookup(self, ids: Any) -> np.ndarray:
+        """Like pull(), but it never makes a sparse table store a row, under any scheme."""
+        return pull_tables(self._engine, {self: ids}, is_lookup=True)[self]
+
     def push(self, ids: Any, updates: Any) -> None:
         """Adds `updates`, of the shape (*ids.shape, dim), to the rows.
 
@@ -90,23 +95,12 @@ class Table:
         of its gradients. If one is NaN or infinite, nothing is pushed, and the Error has the code
         "diverged".
         """
-        if self._engine.call("push", _NUMPY, self._number, self._dim, self._adds, ids, updates):
-            return
-        what = f"the {'updates' if self._adds else 'gradients'} for `{self._name}`"
-        ids, updates = self._as_ids(ids), as_floats(updates, what)
-        if updates.shape != (*ids.shape, self._dim):
-            raise Error(f"{what} have the shape {updates.shape}, but ids of the shape {ids.shape} "
-                        f"need {(*ids.shape, self._dim)}")
         if not self._engine.call("push", _NUMPY, self._number, self._dim, self._adds, ids, updates):
-            error = Error(f"training diverged: an update for `{self._name}` is NaN or infinite; "
-                          "lower the learning rate, or look for extreme values in the data")
-            error.code = "diverged"
-            raise error
+            push_tables(self._engine, {self: (ids, updates)})
 
     def prefetch(self, ids: Any, steps: int = 1) -> None:
         """A hint that this worker will pull these rows after so many steps. Returns at once."""
-        self._engine.call("prefetch", self._number, self._as_ids(ids),
-                          whole_number(steps, "the steps of prefetch()", 0, 2**30 - 1))
+        prefetch_tables(self._engine, {self: ids}, steps)
 
     def set_learning_rate(self, rate: float) -> None:
         """Changes the optimizer's learning rate for the later pushes of this worker.
@@ -119,12 +113,65 @@ class Table:
     def _as_ids(self, ids: Any) -> np.ndarray:
         return as_ids(ids, f"the ids for `{self._name}`", allows_strings=not self._rows)
 
+    def _as_push(self, ids: Any, updates: Any) -> tuple[np.ndarray, np.ndarray]:
+        what = f"the {'updates' if self._adds else 'gradients'} for `{self._name}`"
+        ids, updates = self._as_ids(ids), as_floats(updates, what)
+        if updates.shape != (*ids.shape, self._dim):
+            raise Error(f"{what} have the shape {updates.shape}, but ids of the shape {ids.shape} "
+                        f"need {(*ids.shape, self._dim)}")
+        if self._adds and not np.isfinite(updates).all():
+            error = Error(f"training diverged: an update for `{self._name}` is NaN or infinite; "
+                          "lower the learning rate, or look for extreme values in the data")
+            error.code = "diverged"
+            raise error
+        return ids, updates
+
 
 def number_of(table: Table, engine: Engine) -> int:
     """The table's number in the calls of this engine."""
     if not isinstance(table, Table) or table._engine is not engine:
         raise Error(f"{table!r} is not a table of this run; pass what its table() has returned")
     return table._number
+
+
+def _check_tables(engine: Engine, by_table: Any) -> None:
+    if not isinstance(by_table, Mapping):
+        raise Error("a call for several tables takes a dictionary whose keys are the tables, not "
+                    f"a {type(by_table).__name__}")
+    for table in by_table:
+        number_of(table, engine)
+
+
+def pull_tables(engine: Engine, ids: Mapping[Table, Any],
+                is_lookup: bool) -> dict[Table, np.ndarray]:
+    """Run.pull() and Run.lookup()."""
+    _check_tables(engine, ids)
+    parts = [(table._number, table._dim, its_ids) for table, its_ids in ids.items()]
+    rows = engine.call("pull_tables", _NUMPY, parts, is_lookup)
+    if rows is None:
+        parts = [(table._number, table._dim, table._as_ids(ids[table])) for table in ids]
+        rows = engine.call("pull_tables", _NUMPY, parts, is_lookup)
+    return dict(zip(ids, rows))
+
+
+def push_tables(engine: Engine, pushes: Mapping[Table, tuple[Any, Any]]) -> None:
+    """Run.push()."""
+    _check_tables(engine, pushes)
+    for table, push in pushes.items():
+        if not isinstance(push, (tuple, list)) or len(push) != 2:
+            raise Error(f"the push to `{table.name}` must be a pair of ids and updates")
+    parts = [(table._number, table._dim, table._adds, *push) for table, push in pushes.items()]
+    if not engine.call("push_tables", _NUMPY, parts):
+        engine.call("push_tables", _NUMPY,
+                    [(table._number, table._dim, table._adds, *table._as_push(*push))
+                     for table, push in pushes.items()])
+
+
+def prefetch_tables(engine: Engine, ids: Mapping[Table, Any], steps: int) -> None:
+    """Run.prefetch()."""
+    _check_tables(engine, ids)
+    engine.call("prefetch_tables", [(table._number, table._as_ids(ids[table])) for table in ids],
+                whole_number(steps, "the steps of prefetch()", 0, 2**30 - 1))
 
 
 class KeySampler:
