@@ -77,6 +77,27 @@ void require_exact_scheme(const std::string& name, const SyncOptions& sync) {
       "`{0}` is exact, so its rows must not move: set sync.placements.{0}=static", name));
 }
 
+GrowthLimits growth_limits_of(const std::string& name, const TableShape& shape,
+                              const SyncOptions& sync) {
+  if (shape.admit_after == 0 || shape.admit_after > GrowthLimits::kMostPushesToAdmit) {
+    throw Error(fmt::format("`admit_after` of `{}` must be 1 to {}, not {}", name,
+                            GrowthLimits::kMostPushesToAdmit, shape.admit_after));
+  }
+  const GrowthLimits limits{.admit_after = static_cast<uint32_t>(shape.admit_after)};
+  if (!limits.any()) return limits;
+  const std::string subject = fmt::format("`{}` has `admit_after`", name);
+  if (shape.rows > 0 || shape.exact || shape.state_dim > 0) {
+    throw Error(fmt::format("{}, so leave out `{}`", subject,
+                            shape.rows > 0 ? "rows"
+                            : shape.exact  ? "exact"
+                                           : "state_dim"));
+  }
+  if (!sync.averages() && sync.staleness_of(name).strict) {
+    throw Error(subject + ", which \"bsp strict\" does not allow; choose bsp");
+  }
+  return limits;
+}
+
 void require_valid_optimizer(const DeclaredTable& table) {
   const TableSpec& spec = table.spec;
   const RowOptimizer& optimizer = spec.optimizer;
@@ -89,7 +110,8 @@ void require_valid_optimizer(const DeclaredTable& table) {
         "above 0, and the betas below 1",
         spec.name, optimizer_text(optimizer)));
   }
-  const uint64_t length = spec.values() + optimizer.state_length(spec.values());
+  const uint64_t length =
+      spec.values() + optimizer.state_length(spec.values()) + (table.growth.any() ? 1 : 0);
   if (spec.row_length != length) {
     throw Error(fmt::format("`{}` has {} values and an optimizer, so its row_length must be {}",
                             spec.name, spec.values(), length));
@@ -146,11 +168,13 @@ TableId Declarations::add_table(const std::string& name, const TableShape& shape
   const uint32_t stamps =
       shape.exact && config_.survives() ? 2 * config_.max_nodes() * config_.cluster.workers : 0;
   const auto rows = static_cast<uint32_t>(shape.rows);
-  const uint64_t hidden = stamps + shape.optimizer.state_length(shape.dim);
+  const GrowthLimits growth = growth_limits_of(name, shape, config_.sync);
+  const uint64_t hidden = stamps + shape.optimizer.state_length(shape.dim) + (growth.any() ? 1 : 0);
   DeclaredTable table{.spec = {name, rows, static_cast<uint32_t>(length + hidden),
                                static_cast<uint32_t>(shape.dim), shape.init.rule, shape.optimizer},
                       .length = static_cast<uint32_t>(length),
                       .exact = shape.exact,
+                      .growth = growth,
                       .initial_values = given};
   table.spec.init.seed = mix(config_.seed, tables_.size());
   if (given) table.spec.init.given = given->data();
@@ -182,6 +206,8 @@ TableId Declarations::add(DeclaredTable table) {
                        spec.sparse() ? "sparse" : std::to_string(spec.rows), table.length,
                        initial_values_text(table), table.exact ? ", exact" : "");
   if (!spec.optimizer.adds()) text_ += ", " + optimizer_text(spec.optimizer);
+  if (table.growth.admit_after > 1)
+    text_ += fmt::format(", admit_after {}", table.growth.admit_after);
   for (const RowPartitions& range : table.details.partitions) {
     if (range.count == 0 || range.count > range.rows) {
       throw Error(fmt::format("`{}` has {} rows, so it can have 1 to {} partitions, not {}",
@@ -266,8 +292,11 @@ std::vector<TableSpec> Declarations::specs() const {
 JobData Declarations::job_data() const {
   JobData data{{}, description_.data_digest};
   for (const DeclaredTable& table : tables_) {
-    data.tables.push_back({table.spec, table.details.kinds, table.details.names, table.exact,
-                           table.exact ? table.spec.row_length - table.length : 0});
+    const uint32_t stamps = table.exact          ? table.spec.row_length - table.length
+                            : table.growth.any() ? 1
+                                                 : 0;
+    data.tables.push_back(
+        {table.spec, table.details.kinds, table.details.names, table.exact, stamps});
   }
   return data;
 }
@@ -291,7 +320,8 @@ std::vector<TableOptions> Declarations::table_options() const {
     TableOptions options;
     options.spec = table.spec;
     options.staleness = sync.staleness_of(table.spec.name);
-    options.placement = sync.placement_of(table.spec.name);
+    options.growth = table.growth;
+    if (!table.growth.any()) options.placement = sync.placement_of(table.spec.name);
     options.exact = sync.updates == SyncOptions::Updates::exact;
     options.coding = sync.coding;
     const bool partitioned = !table.details.partitions.empty();

@@ -22,9 +22,11 @@ struct DeclaredTable {
   TableDetails details = {};
   // The floats of a row that the program sees. The rest of spec.row_length are the state of the
   // table's optimizer, or the *stamps* by which an *exact* table applies each push only once even
-  // if work is repeated after a failure (row_copies.h).
+  // if work is repeated after a failure (row_copies.h). With `growth`, the last
+  // float is the growth column (table/store/row_format.h).
   uint32_t length = 0;
   bool exact = false;
+  GrowthLimits growth = {};
   std::shared_ptr<const std::vector<float>> initial_values = {};  // spec.init may point into them
 };
 

@@ -264,10 +264,12 @@ std::vector<Pulled> RowCopies::pull(std::span<const TableKeys> parts, table::Rea
 
 Edited RowCopies::edit(TableId table, const Keys& keys) {
   const DeclaredTable& declared = declared_.table(table);
-  if (!declared.exact && declared.spec.optimizer.adds())
+  if (!declared.exact && declared.spec.optimizer.adds() && !declared.growth.any())
     return take<float>(table, keys, table::ReadKind::pull);
   throw Error(fmt::format("`{}` {}: use push(), not edit()", declared.spec.name,
-                          declared.exact ? "is exact" : "has an optimizer"));
+                          declared.exact          ? "is exact"
+                          : declared.growth.any() ? "has limits on its growth"
+                                                  : "has an optimizer"));
 }
 
 std::vector<float> RowCopies::values(TableId table) {

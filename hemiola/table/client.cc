@@ -121,6 +121,12 @@ void Client::push(std::span<const Update> pushes) {
 
 void Client::rows(TableId table, std::span<const Key> keys, Access how, std::span<float*> out) {
   table::TableAccess& rows = access(table, keys);
+  if (tables_.options(table).growth.any()) {
+    throw Error(
+        fmt::format("table `{}` has limits on its growth, so there are no pointers to its rows; "
+                    "copy them, and push updates",
+                    tables_.options(table).spec.name));
+  }
   if (how == Access::write && !tables_[table].format.adds()) {
     throw Error(
         fmt::format("table `{}` has an optimizer, so its rows cannot be changed in place; push "

@@ -83,7 +83,8 @@ class Client final : public SampledRows {
 
   // Pointers to the rows themselves, which are valid until the next tick(), barrier() or secure().
   // With Access::write, whatever is added to a row counts as pushed; the table must have no
-  // optimizer. Lock a row with a LatchGuard on latches() while you change it.
+  // optimizer. A table with GrowthLimits gives no pointers. Lock a row with a LatchGuard on
+  // latches() while you change it.
   void rows(TableId table, std::span<const Key> keys, Access how, std::span<float*> out);
   float* row(TableId table, Key key, Access how = Access::write);
   // Ends the validity of these pointers without a tick, so that their copies can be evicted.

@@ -13,7 +13,7 @@ NodeTable::NodeTable(TableId table_id, const TableOptions& table_options, size_t
   if (options.placement.rotates()) {
     rotated.emplace().all.resize(options.spec.rows);
   } else {
-    store.emplace(options.spec);
+    store.emplace(options.spec, options.growth.admit_after);
   }
 }
 

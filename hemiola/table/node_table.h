@@ -28,7 +28,7 @@ struct NodeTable {
   // A cached copy needs a base, its value before the local changes, unless they change only by
   // pushes that are sent at once.
   static bool copies_have_bases(const TableOptions& options) {
-    return options.spec.optimizer.adds() || options.placement.moves();
+    return RowFormat(options).adds() || options.placement.moves();
   }
   // The workers of a node share one cache, except in a strict (bitwise reproducible) table. There
   // they must not see each other's updates early, so each has its own, which also holds copies of

@@ -30,8 +30,13 @@ void validate(const TableOptions& options) {
   if (spec.sparse() && spec.init.kind == Initialiser::Kind::given) {
     refuse("is sparse, so its initial values cannot be given row by row");
   }
-  const uint64_t with_state = spec.values() + spec.optimizer.state_length(spec.values());
-  if (!spec.optimizer.adds() && spec.row_length != with_state) {
+  const bool is_limited = options.growth.any();
+  if (is_limited && (!spec.sparse() || options.staleness.strict || options.placement.adapts())) {
+    refuse("has limits on its growth, so it must be sparse, static and not strict");
+  }
+  const uint64_t with_state =
+      spec.values() + spec.optimizer.state_length(spec.values()) + (is_limited ? 1 : 0);
+  if ((is_limited || !spec.optimizer.adds()) && spec.row_length != with_state) {
     refuse(fmt::format("needs rows of {} floats for its values and its optimizer", with_state));
   }
 }
@@ -310,6 +315,7 @@ TableSet::Memory TableSet::memory() const {
       memory.cache_bytes += cache->bytes();
     }
     const auto guard = table->store->lock_shared();
+    memory.owned_bytes += table->store->bytes_of_push_counts();
     for (uint32_t number = 0; number < table->homes.size(); ++number) {
       const table::Partition* const partition = table->store->partition(number);
       if (partition == nullptr) continue;

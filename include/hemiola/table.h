@@ -72,6 +72,15 @@ struct TableShape {
   // exact table skips the pushes that it already has. This requires that a block pushes the same
   // keys in the same order each time, and costs two floats in each row for each worker of the job.
   bool exact = false;
+
+  // Limits on the growth of a sparse table. A table that has one cannot be exact or strict, have
+  // `state_dim`, or be changed in place, and its placement is always "static".
+
+  // A row is stored only at the push with this number to its key, counted over all workers, from 1
+  // to 255. Earlier pushes are dropped, and the key reads as its initial value. A key that repeats
+  // within a push counts once. The counts take bounded memory and have no backup, so a key may need
+  // more pushes if it is very rare, or after a change of the membership or a resume.
+  uint64_t admit_after = 1;
 };
 
 // Optional details for the overload of Run::table() that takes a TableSpec.

@@ -108,7 +108,7 @@ class Run:
 
     def table(self, name: str, dim: int = 1, *, rows: int | None = None, init: Any = None,
               optimizer: RowOptimizer | None = None, exact: bool = False,
-              partitions: int = 0) -> Table:
+              partitions: int = 0, admit_after: int = 1) -> Table:
         """Declares a table of rows that all workers share. docs/python/tables.md is the guide.
 
         Args:
@@ -123,8 +123,11 @@ class Run:
             exact: makes every push count once although its block is repeated after a failure. A
                 block must then push the same ids in the same order each time.
             partitions: the number of parts that move between nodes under the scheme "rotate".
+            admit_after: a sparse table stores a row only at the push with this number to its id,
+                counted over all workers, and drops the earlier ones. It may be up to 255.
         """
-        table = Table(self._engine, name, dim, rows, init, optimizer, exact, partitions)
+        table = Table(self._engine, name, dim, rows, init, optimizer, exact, partitions,
+                      admit_after)
         self._has_tables = True
         return table
 

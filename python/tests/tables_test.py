@@ -67,6 +67,15 @@ def test_several_tables_take_one_call_and_a_wrong_part_changes_none(run):
     assert (run.count_rows(a), run.count_rows(b)) == (5, 1)
 
 
+def test_an_id_is_stored_from_its_third_push_on(run):
+    for wrong in {"admit_after": 0}, {"admit_after": 256}, {"admit_after": 2, "rows": 4}:
+        refusal(run.table, "wrong", **wrong)
+    table = run.table("t", admit_after=3)
+    for ids in ["a", "b", "b", "b"], ["a", "b"], ["a"], ["a"]:
+        table.push(ids, np.ones((len(ids), 1)))
+    assert table.pull(["a", "b"]).tolist() == [[2], [0]] and run.count_rows(table) == 1
+
+
 def test_ids_and_updates_come_in_any_container_layout_and_shape(run):
     table = run.table("t", rows=6, dim=2, init=numbered(6, 2))
     ids, unaligned = np.array([4, 2, 0]), np.zeros(25, np.uint8)[1:].view(np.int64)

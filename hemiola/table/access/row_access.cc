@@ -216,6 +216,7 @@ void RowAccess::push(std::span<const Key>, std::span<const float> all_updates, O
       remote->keys.push_back(keys[i]);
       continue;
     }
+    if (own_[i].values == nullptr) continue;  // it is not admitted yet
     const LatchGuard guard(*table_.latches, own_[i].values);
     format.apply(format.pushed_kind(), step, own_[i].values, &updates[i * length]);
     if (reports) report->owned.push_back(own_[i]);

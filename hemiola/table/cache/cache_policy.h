@@ -19,7 +19,8 @@ class CachePolicy {
       : rule_(options.staleness),
         placement_(options.placement),
         lossy_(options.coding.lossy()),
-        fits_(fits) {}
+        fits_(fits),
+        is_eager_(rule_.push && !options.growth.any()) {}
 
   bool fits() const { return fits_; }
   bool replicates_all() const {
@@ -35,14 +36,14 @@ class CachePolicy {
 
   // For a row that a worker needs now, and has not announced.
   CopyMode mode_on_demand() const {
-    const bool eager = placement_.adapts() ? replicates_all() : rule_.push;
+    const bool eager = placement_.adapts() ? replicates_all() : is_eager_;
     return eager ? CopyMode::subscription : CopyMode::temporary;
   }
   // For an announced row. In a table that exceeds the cache most rows are evicted before their next
   // use, so SSP fetches them for one step only, and their owners need not track subscribers.
   CopyMode mode_on_intent() const {
     if (leases()) return CopyMode::lease;
-    const bool subscribes = placement_.adapts() || rule_.push || (rule_.bound > 0 && fits_);
+    const bool subscribes = placement_.adapts() || is_eager_ || (rule_.bound > 0 && fits_);
     return subscribes ? CopyMode::subscription : CopyMode::temporary;
   }
   bool has_subscriptions() const { return mode_on_intent() != CopyMode::temporary; }
@@ -65,6 +66,9 @@ class CachePolicy {
   const Placement placement_;
   const bool lossy_;
   const bool fits_;
+  // All copies are subscriptions. These need their rows to exist for as long as they last, so a
+  // table with GrowthLimits has only temporary copies.
+  const bool is_eager_;
 };
 
 }  // namespace hemiola::table

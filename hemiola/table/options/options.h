@@ -42,10 +42,22 @@ enum class Sabotage : uint8_t {
   dropped_too_soon,      // an old backup is dropped before the new one is complete
 };
 
+// Keeps a sparse table from storing a row for every key that it has ever seen. The rows of such a
+// table end with one more float, the *growth column* (store/row_format.h).
+struct GrowthLimits {
+  // Up to this number, counts stay exact in the bf16 of compressed rows.
+  static constexpr uint32_t kMostPushesToAdmit = 255;
+
+  uint32_t admit_after = 1;  // pushes to a key, the last of which creates its row
+
+  bool any() const { return admit_after > 1; }
+};
+
 struct TableOptions {
   TableSpec spec;
   StalenessRule staleness;
   Placement placement;
+  GrowthLimits growth;
 
   // true: a thread locks a row to change it, so no change is lost. false: no locks; when two
   // threads change the same float at once, one change may be lost (Hogwild).

@@ -57,9 +57,11 @@ bool PushApplier::apply(const Push& push) {
   const RowForm& form = format.form_of(push.head.kind);
   const auto records = Records::read(push.records.span(), format, form.bytes());
   if (!records) return false;
-  const auto rows = finders_[push.from.value].find_or_create(records->keys);
-  if (std::ranges::any_of(rows, [](const OwnedRow& row) { return row.values == nullptr; }))
-    return false;
+  const std::span<const OwnedRow> rows = find_rows(push, records->keys);
+  const auto is_foreign = [&](const OwnedRow& row) {
+    return row.values == nullptr && table_.store->owned(row.partition) == nullptr;
+  };
+  if (std::ranges::any_of(rows, is_foreign)) return false;
 
   const Sabotage sabotage = push.head.number % 5 == 3 ? table_.options.sabotage : Sabotage::none;
   const int times = sabotage == Sabotage::applied_twice    ? 2
@@ -68,7 +70,7 @@ bool PushApplier::apply(const Push& push) {
   for (size_t i = 0; i < rows.size(); ++i) {
     if (i + kPrefetchDistance < rows.size())
       prefetch_row(rows[i + kPrefetchDistance].values, format.length());
-    if (push.head.resent != 0 && contains(rows[i], push)) continue;
+    if (rows[i].values == nullptr || (push.head.resent != 0 && contains(rows[i], push))) continue;
     const float* const update = packer_.get(form, records->row(i));
     const LatchGuard guard(*table_.latches, rows[i].values);
     for (int time = 0; time < times; ++time)
@@ -77,6 +79,18 @@ bool PushApplier::apply(const Push& push) {
   applied_[push.from.value] = std::max(applied_[push.from.value], push.head.number);
   on_change_(rows, push.from);
   return true;
+}
+
+std::span<const OwnedRow> PushApplier::find_rows(const Push& push, std::span<const Key> keys) {
+  RowFinder& finder = finders_[push.from.value];
+  if (push.head.resent == 0 || !table_.options.growth.any()) return finder.find_or_create(keys);
+  // A push that a partition has seen before must not count for admission again.
+  const std::span<OwnedRow> rows = finder.find(keys);
+  for (size_t i = 0; i < keys.size(); ++i) {
+    if (table_.store->owned(rows[i].partition) && !contains(rows[i], push))
+      table_.store->create_missing(keys.subspan(i, 1), rows.subspan(i, 1));
+  }
+  return rows;
 }
 
 bool PushApplier::contains(const OwnedRow& row, const Push& push) const {

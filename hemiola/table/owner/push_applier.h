@@ -58,6 +58,8 @@ class PushApplier {
   };
 
   bool apply(const Push& push);
+  // Creates the missing rows of the push, except those that are not admitted yet.
+  std::span<const OwnedRow> find_rows(const Push& push, std::span<const Key> keys);
   // Whether the row's partition has already applied this push.
   bool contains(const OwnedRow& row, const Push& push) const;
   // Schedules an acknowledgement to `sender`.

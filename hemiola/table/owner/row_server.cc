@@ -166,11 +166,17 @@ void RowServer::send_rows(NodeId to, RowsHead head, std::span<const Outgoing> ro
       if (i + kPrefetchDistance < count)
         prefetch_row(rows[i + kPrefetchDistance].values, format.length());
       if (with_keys) at = format.put_key(rows[i].key, at);
-      if (rows[i].values == nullptr) initialise_row(table_.options.spec, rows[i].key, initial_);
-      packer_.put(form, rows[i].values ? rows[i].values : initial_.data(), at);
+      packer_.put(form, rows[i].values ? rows[i].values : missing_row(rows[i].key), at);
     }
     rows = rows.subspan(count);
   }
+}
+
+const float* RowServer::missing_row(Key key) {
+  initialise_row(table_.options.spec, key, initial_);
+  if (table_.options.growth.any())
+    initial_.back() = -static_cast<float>(table_.store->pushes_to_admit(key));
+  return initial_.data();
 }
 
 void RowServer::advance(Clock complete, bool at_barrier) {

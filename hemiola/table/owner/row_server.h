@@ -89,6 +89,8 @@ class RowServer {
   void offer_lease(Directory::EntryId id);
   void send_collected();
   void send_rows(NodeId to, RowsHead head, std::span<const Outgoing> rows);
+  // What is sent for a row that is not stored. It is valid until the next call.
+  const float* missing_row(Key key);
   bool is_round_due(NodeId node);
   void send_round(NodeId to);
 

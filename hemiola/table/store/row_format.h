@@ -1,7 +1,13 @@
 // The shape of one table's rows and updates, in memory and in messages, and what an update does to
 // a row.
+//
+// In a table with GrowthLimits the last float of a row is its *growth column*. In a cached copy of
+// a row that is not admitted yet it is minus the number of pushes that the row still needs. The
+// copy thus drops the same updates as the owner, and a worker reads its own pushes from the one
+// that admits the row. Each update that is applied sets the column to 0.
 #pragma once
 
+#include <algorithm>
 #include <cstring>
 
 #include "hemiola/codec/row_coding.h"
@@ -14,7 +20,7 @@ namespace hemiola::table {
 enum class UpdateKind : uint32_t {
   delta,        // is added to the whole row
   coded_delta,  // the same with the table's lossy compression
-  gradient,     // of the row's values, for the table's optimizer
+  gradient,     // of the row's values, for the table's optimizer; or any update under GrowthLimits
   // From the holder of a lease (the right to update a row locally), which has run the optimizer
   // itself: a delta for the values, and the optimizer's new state, which replaces the old one.
   write_back,
@@ -24,6 +30,8 @@ class RowFormat {
  public:
   explicit RowFormat(const TableOptions& options)
       : spec_(options.spec),
+        has_growth_column_(options.growth.any()),
+        adds_(spec_.optimizer.adds() && !has_growth_column_),
         floats_(spec_.row_length),
         gradient_(spec_.values()),
         coded_(spec_.row_length, spec_.values(), options.coding),
@@ -32,8 +40,9 @@ class RowFormat {
   // A row has length() floats: values() parameters, followed by the optimizer's state.
   uint32_t length() const { return spec_.row_length; }
   uint32_t values() const { return spec_.values(); }
-  // The table has no optimizer, so updates are simply added to rows.
-  bool adds() const { return spec_.optimizer.adds(); }
+  // The table has neither an optimizer nor GrowthLimits, so updates are simply added to rows. They
+  // may then be merged, and rows may be changed in place.
+  bool adds() const { return adds_; }
   bool is_valid(Key key) const { return spec_.sparse() || key.value < spec_.rows; }
 
   // What Client::push() takes.
@@ -68,6 +77,7 @@ class RowFormat {
   // `update` is decoded already. The caller holds the row's latch (its lock).
   void apply(UpdateKind kind, OptimizerStep step, float* row, const float* update) const {
     if (kind == UpdateKind::gradient) {
+      if (has_growth_column_) return apply_if_admitted(step, row, update);
       apply_gradient(spec_.optimizer, step, row, update, values());
     } else if (kind == UpdateKind::write_back) {
       kernels_.add(row, update, values());
@@ -78,7 +88,17 @@ class RowFormat {
   }
 
  private:
+  void apply_if_admitted(OptimizerStep step, float* row, const float* update) const {
+    float& growth = row[length() - 1];
+    growth = std::min(growth + 1, 0.0F);
+    if (growth < 0) return;
+    if (spec_.optimizer.adds()) return kernels_.add(row, update, values());
+    apply_gradient(spec_.optimizer, step, row, update, values());
+  }
+
   const TableSpec& spec_;
+  const bool has_growth_column_;
+  const bool adds_;
   const VecKernels& kernels_ = vec();
   RowForm floats_, gradient_, coded_, read_;
 };

@@ -1,13 +1,25 @@
 #include "hemiola/table/store/row_store.h"
 
+#include <algorithm>
 #include <mutex>
 
 #include "hemiola/table/store/key_index.h"
 
 namespace hemiola::table {
+namespace {
 
-RowStore::RowStore(const TableSpec& spec)
-    : shape_(spec), partitions_(shape_.partitioning.count()), owned_(partitions_.size()) {}
+// A partition counts the pushes to as many keys as it has rows, but at least to so many. These are
+// 4 million keys and 32 MB in a whole table.
+constexpr size_t kLeastCountedKeys = 4096;
+
+}  // namespace
+
+RowStore::RowStore(const TableSpec& spec, uint32_t admit_after)
+    : admit_after_(admit_after),
+      shape_(spec),
+      partitions_(shape_.partitioning.count()),
+      owned_(partitions_.size()),
+      push_counts_(admit_after > 1 ? partitions_.size() : 0) {}
 
 void RowStore::find(std::span<const Key> keys, std::span<OwnedRow> out) const {
   if (partitioning().sparse()) return find_sparse(keys, out);
@@ -60,9 +72,31 @@ void RowStore::create_missing(std::span<const Key> keys, std::span<OwnedRow> out
     if (rows == nullptr) continue;
     if (!guard) guard.lock();
     // The key may repeat, or another thread may have been faster.
-    const uint32_t slot = rows->find(keys[i], hash_of(keys[i]));
+    const uint64_t hash = hash_of(keys[i]);
+    const uint32_t slot = rows->find(keys[i], hash);
+    if (slot == Partition::kNoSlot && admit_after_ > 1 && !admit(out[i].partition, hash)) continue;
     out[i] = rows->owned_row(slot == Partition::kNoSlot ? rows->append(keys[i]) : slot);
   }
+}
+
+bool RowStore::admit(uint32_t partition, uint64_t hash) {
+  PushCounts& counts = push_counts_[partition];
+  const size_t capacity = std::max<size_t>(kLeastCountedKeys, owned(partition)->size());
+  if (counts.add(hash, capacity) < admit_after_) return false;
+  counts.forget(hash);
+  return true;
+}
+
+uint32_t RowStore::pushes_to_admit(Key key) const {
+  if (push_counts_.empty()) return 1;
+  const auto guard = lock_shared();
+  return admit_after_ - push_counts_[partitioning().partition_of(key)].count(hash_of(key));
+}
+
+size_t RowStore::bytes_of_push_counts() const {
+  size_t bytes = 0;
+  for (const PushCounts& counts : push_counts_) bytes += counts.bytes();
+  return bytes;
 }
 
 Key RowStore::key_of(const OwnedRow& row) const {
@@ -83,7 +117,9 @@ void RowStore::own(uint32_t number, bool with_flags) {
 }
 
 void RowStore::disown(uint32_t number) {
-  if (owned_[number] != nullptr) std::exchange(owned_[number], nullptr)->become_backup();
+  if (owned_[number] == nullptr) return;
+  std::exchange(owned_[number], nullptr)->become_backup();
+  if (!push_counts_.empty()) push_counts_[number] = {};
 }
 
 void RowStore::drop(uint32_t number) {

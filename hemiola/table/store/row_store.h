@@ -14,13 +14,14 @@
 
 #include "hemiola/core/parameters.h"
 #include "hemiola/table/store/partition.h"
+#include "hemiola/table/store/push_counts.h"
 
 namespace hemiola::table {
 
 class RowStore {
  public:
-  // `spec` must outlive it. The store has no partitions yet.
-  explicit RowStore(const TableSpec& spec);
+  // `spec` must outlive it. The store has no partitions yet. `admit_after` is as in GrowthLimits.
+  explicit RowStore(const TableSpec& spec, uint32_t admit_after = 1);
 
   const Partitioning& partitioning() const { return shape_.partitioning; }
 
@@ -29,8 +30,11 @@ class RowStore {
   // Sets out[i] to the row of keys[i]. Its `values` are nullptr if the row has not been created, or
   // if this node does not own its partition.
   void find(std::span<const Key> keys, std::span<OwnedRow> out) const;
-  // Completes a result of find(): creates the missing rows of owned partitions.
+  // Completes a result of find(): creates the missing rows of owned partitions. With
+  // `admit_after` this counts as a push to each such key, and those that need more stay missing.
   void create_missing(std::span<const Key> keys, std::span<OwnedRow> out);
+  // How many pushes it takes from now to create the missing row of this key.
+  uint32_t pushes_to_admit(Key key) const;
   Key key_of(const OwnedRow& row) const;
   // The whole table, if make_array() was called.
   std::optional<Parameters::Direct> array() const;
@@ -40,6 +44,9 @@ class RowStore {
     return std::shared_lock(mutex_);
   }
   [[nodiscard]] std::unique_lock<std::shared_mutex> lock() { return std::unique_lock(mutex_); }
+
+  // The memory for counting pushes to missing rows. REQUIRES: a lock.
+  size_t bytes_of_push_counts() const;
 
   // nullptr if this node has no copy of the partition.
   Partition* partition(uint32_t number) const { return partitions_[number].get(); }
@@ -58,12 +65,16 @@ class RowStore {
 
  private:
   void find_sparse(std::span<const Key> keys, std::span<OwnedRow> out) const;
+  // Counts a push to a missing row. Returns whether the row is to be created.
+  bool admit(uint32_t partition, uint64_t hash);
 
+  const uint32_t admit_after_;
   mutable std::shared_mutex mutex_;
   PartitionShape shape_;
   Arena<float> array_;
   std::vector<std::unique_ptr<Partition>> partitions_;
-  std::vector<Partition*> owned_;  // the same, but only those that this node owns
+  std::vector<Partition*> owned_;        // the same, but only those that this node owns
+  std::vector<PushCounts> push_counts_;  // by partition; empty if every push creates its row
 };
 
 }  // namespace hemiola::table

@@ -35,7 +35,8 @@ struct JobTable {
   std::vector<RowKind> kinds;  // empty if the rows do not depend on the data
   RowNames names;
   // With TableShape::exact, each row ends with `stamp_columns` floats that record which pushes it
-  // contains. Their number depends on the number of workers, and may be 0.
+  // contains. Their number depends on the number of workers, and may be 0. In a table with
+  // limits on its growth, the one column that these need counts as a stamp.
   bool exact = false;
   uint32_t stamp_columns = 0;
 };

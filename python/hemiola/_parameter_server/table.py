@@ -45,7 +45,7 @@ class Table:
     """
 
     def __init__(self, engine: Engine, name: str, dim: int, rows: int | None, init: Any,
-                 optimizer: RowOptimizer | None, exact: bool, partitions: int):
+                 optimizer: RowOptimizer | None, exact: bool, partitions: int, admit_after: int):
         if not isinstance(name, str) or not name.isprintable():
             raise Error(f"the name of a table must be a printable string, not {name!r}")
         self._name, self._adds = name, optimizer is None
@@ -55,7 +55,8 @@ class Table:
         self._number = engine.call(
             "table", name, self._rows or 0, self._dim,
             _init_fields(init, name, self._rows, self._dim), optimizer_fields(optimizer, name),
-            whole_number(partitions, f"`partitions` of `{name}`", 0, MAX_COUNT), bool(exact))
+            whole_number(partitions, f"`partitions` of `{name}`", 0, MAX_COUNT), bool(exact),
+            whole_number(admit_after, f"`admit_after` of `{name}`", 1, MAX_COUNT))
 
     def __repr__(self) -> str:
         return f"<Table {self._name}, {self._rows or 'sparse'} rows of {self._dim} floats>"

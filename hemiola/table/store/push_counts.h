@@ -1,0 +1,47 @@
+// Counts the pushes to keys of one partition that have no row yet, so that a table can admit only
+// the keys that recur (GrowthLimits::admit_after).
+//
+// Most keys of a long tail are seen once, so the counts must take bounded memory. A counting sketch
+// would fill up in an endless stream, and then admit every key. This is a set-associative cache of
+// counts instead: a key belongs to a bucket of eight, and a full bucket forgets the key that was
+// pushed to least recently. So a count can be too low, but never too high.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <vector>
+
+#include "hemiola/table/store/partitioning.h"
+
+namespace hemiola::table {
+
+// Keys are given by their hash_of(). Counts go up to 255.
+class PushCounts {
+ public:
+  uint32_t count(uint64_t hash) const;
+  // Counts a push, and returns the new count. The memory grows as needed, until it has room for
+  // `capacity` keys or for up to twice as many.
+  uint32_t add(uint64_t hash, size_t capacity);
+  void forget(uint64_t hash);
+
+  size_t bytes() const { return buckets_.size() * sizeof(Bucket); }
+
+ private:
+  // An entry has a key's hash above 8 bits of count, and 0 is a free one. The bits of the hash that
+  // are shifted out are equal within a partition, so different keys have different entries.
+  static constexpr uint32_t kCountBits = 8;
+  static constexpr uint64_t kCountMask = (1U << kCountBits) - 1;
+  static_assert(kCountBits <= kPartitionBits);
+  static constexpr size_t kBucketSize = 8;
+  // The most recent entry is first, and free ones are last.
+  using Bucket = std::array<uint64_t, kBucketSize>;
+
+  size_t bucket_of(uint64_t hash) const { return hash & (buckets_.size() - 1); }
+  // Returns kBucketSize if the key has no entry.
+  static size_t position_in(const Bucket& bucket, uint64_t hash);
+  void grow();
+
+  std::vector<Bucket> buckets_;  // none, or a power of two
+};
+
+}  // namespace hemiola::table
