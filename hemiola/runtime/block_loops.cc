@@ -44,7 +44,10 @@ const char* BlockLoops::loop_name() const {
 }
 
 void BlockLoops::begin_generation(WorkerGeneration& generation) {
-  generation.after_step = [this, &generation](size_t n) { report_progress(generation, n); };
+  generation.after_step = [this, &generation](size_t n) {
+    expiry_.count_step();
+    report_progress(generation, n);
+  };
   examples_before_generation_.reset();
   if (!std::exchange(has_had_generation_, true) && !generation.node.first_pass) {
     joined_in_pass_ = generation.log().pass();
@@ -234,6 +237,7 @@ std::optional<PassTotals> BlockLoops::try_to_close(WorkerGeneration& generation)
   } else if (kind_ == Kind::zero_copy) {
     rows_.take_changes(generation);
     state.end_pass();
+    expiry_.remove_expired_rows(generation);
     position_.changed = position_.stepped = false;
     // So the model that is evaluated last is the one that is saved, whichever node fails between.
     const auto& epoch = position_.epoch;

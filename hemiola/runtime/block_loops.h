@@ -36,14 +36,16 @@ std::optional<WorkerId> first_unequal_worker(std::span<const double> hashes);
 class BlockLoops {
  public:
   BlockLoops(const EngineConfig& config, const Declarations& declared, WorkerSlot& slot,
-             ProgramPosition& position, RowCopies& rows, Operations& operations, RunFiles& files)
+             ProgramPosition& position, RowCopies& rows, Operations& operations, RunFiles& files,
+             ExpirySchedule& expiry)
       : config_(config),
         declared_(declared),
         slot_(slot),
         position_(position),
         rows_(rows),
         operations_(operations),
-        files_(files) {}
+        files_(files),
+        expiry_(expiry) {}
 
   // Every worker of the job calls it at the start of a generation, before its program may make an
   // attempt in it. This is where the workers tell each other which blocks they hold.
@@ -97,6 +99,7 @@ class BlockLoops {
   RowCopies& rows_;
   Operations& operations_;
   RunFiles& files_;
+  ExpirySchedule& expiry_;
 
   // The current or last loop.
   Kind kind_ = Kind::copying;

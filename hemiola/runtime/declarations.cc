@@ -83,9 +83,11 @@ GrowthLimits growth_limits_of(const std::string& name, const TableShape& shape,
     throw Error(fmt::format("`admit_after` of `{}` must be 1 to {}, not {}", name,
                             GrowthLimits::kMostPushesToAdmit, shape.admit_after));
   }
-  const GrowthLimits limits{.admit_after = static_cast<uint32_t>(shape.admit_after)};
+  const GrowthLimits limits{.admit_after = static_cast<uint32_t>(shape.admit_after),
+                            .expire_after = shape.expire_after};
   if (!limits.any()) return limits;
-  const std::string subject = fmt::format("`{}` has `admit_after`", name);
+  const std::string subject =
+      fmt::format("`{}` has `{}`", name, limits.admit_after > 1 ? "admit_after" : "expire_after");
   if (shape.rows > 0 || shape.exact || shape.state_dim > 0) {
     throw Error(fmt::format("{}, so leave out `{}`", subject,
                             shape.rows > 0 ? "rows"
@@ -208,6 +210,8 @@ TableId Declarations::add(DeclaredTable table) {
   if (!spec.optimizer.adds()) text_ += ", " + optimizer_text(spec.optimizer);
   if (table.growth.admit_after > 1)
     text_ += fmt::format(", admit_after {}", table.growth.admit_after);
+  if (table.growth.expire_after > 0)
+    text_ += fmt::format(", expire_after {}", table.growth.expire_after);
   for (const RowPartitions& range : table.details.partitions) {
     if (range.count == 0 || range.count > range.rows) {
       throw Error(fmt::format("`{}` has {} rows, so it can have 1 to {} partitions, not {}",
@@ -304,6 +308,10 @@ JobData Declarations::job_data() const {
 bool Declarations::has_stamps() const {
   return std::ranges::any_of(tables_,
                              [](auto& t) { return t.exact && t.length < t.spec.row_length; });
+}
+
+bool Declarations::expires_rows() const {
+  return std::ranges::any_of(tables_, [](auto& t) { return t.growth.expire_after > 0; });
 }
 
 bool Declarations::rotates() const {

@@ -70,6 +70,7 @@ class Declarations {
   // Whether the program has declared a table or a replica. REQUIRES: close() has been called.
   bool has_model() const { return has_model_; }
   bool has_stamps() const;
+  bool expires_rows() const;  // some table has TableShape::expire_after
   // Whether the engine stores whole partitions as its rows, so that they can move between nodes.
   bool rotates() const;
 

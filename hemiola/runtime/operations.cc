@@ -85,6 +85,7 @@ bool Operations::synchronise(WorkerGeneration& generation, const std::string& ca
     generation.state->end_pass();
     generation.state->secure(true);
   }
+  expiry_.remove_expired_rows(generation);
   position_.changed = position_.stepped = false;
   return anyone_changed;
 }

@@ -22,6 +22,7 @@
 #include <string_view>
 #include <vector>
 
+#include "hemiola/runtime/expiry_schedule.h"
 #include "hemiola/runtime/generation.h"
 #include "hemiola/runtime/row_copies.h"
 #include "hemiola/runtime/run_files.h"
@@ -34,8 +35,13 @@ namespace hemiola::runtime {
 class Operations {
  public:
   Operations(uint32_t worker, WorkerSlot& slot, ProgramPosition& position, RowCopies& rows,
-             RunFiles& files)
-      : worker_(worker), slot_(slot), position_(position), rows_(rows), files_(files) {}
+             RunFiles& files, ExpirySchedule& expiry)
+      : worker_(worker),
+        slot_(slot),
+        position_(position),
+        rows_(rows),
+        files_(files),
+        expiry_(expiry) {}
 
   // The arguments of run(), which performs a whole operation: it synchronises the tables, runs
   // `work` on all workers, and returns the sums of their `values`. `name` and `arguments` must be
@@ -59,8 +65,9 @@ class Operations {
   // The result of the operation if the job has completed it already.
   std::optional<PassTotals> recorded(WorkerGeneration& generation, std::string_view name);
   // Waits for all workers. Then every push so far is visible to all of them, and has reached its
-  // backup if rows have backups. Returns whether any worker has changed a row since the last
-  // operation. `call` names the operation, and must be equal in all workers.
+  // backup if rows have backups, and expired rows are removed. Returns whether any worker has
+  // changed a row since the last operation. `call` names the operation, and must be equal in all
+  // workers.
   bool synchronise(WorkerGeneration& generation, const std::string& call);
   // Closes the current pass, and returns its totals with the sums of all workers' `values`. `done`
   // are this worker's finished blocks that it has not reported yet. Returns nullopt if the pass
@@ -100,6 +107,7 @@ class Operations {
   ProgramPosition& position_;
   RowCopies& rows_;
   RunFiles& files_;
+  ExpirySchedule& expiry_;
 };
 
 }  // namespace hemiola::runtime

@@ -50,8 +50,9 @@ Worker::Worker(const NodeSetup& node_setup, uint32_t worker_id, WorkerHost host)
       rows(setup.engine(), id, declared, slot, position,
            [this](WorkerGeneration& generation) { withdraw(generation); }),
       files(setup.engine(), declared, position),
-      operations(id, slot, position, rows, files),
-      blocks(setup.engine(), declared, slot, position, rows, operations, files),
+      expiry(declared),
+      operations(id, slot, position, rows, files, expiry),
+      blocks(setup.engine(), declared, slot, position, rows, operations, files, expiry),
       loops(slot, position, operations, files),
       host_(std::move(host)) {}
 

@@ -69,6 +69,7 @@ class Worker {
   WorkerSlot slot;
   RowCopies rows;
   RunFiles files;
+  ExpirySchedule expiry;
   Operations operations;
   BlockLoops blocks;
   RestartableLoops loops;

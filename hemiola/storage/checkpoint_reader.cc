@@ -86,7 +86,8 @@ bool same_state(const StoredTable& then, const StoredTable& now) {
 // How many floats at the start of each row are taken from the checkpoint.
 uint32_t restored_length(const StoredTable& then, const StoredTable& now, bool keeps_stamps) {
   if (!same_state(then, now) || then.optimizer != now.optimizer) return now.columns;
-  const bool with_stamps = keeps_stamps && then.row_length() == now.row_length();
+  // The stamp of a table that is not exact is the age of the row, which does not refer to blocks.
+  const bool with_stamps = (keeps_stamps || !now.exact) && then.row_length() == now.row_length();
   return now.row_length() - (with_stamps ? 0 : now.stamp_columns);
 }
 

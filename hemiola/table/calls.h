@@ -15,7 +15,7 @@
 namespace hemiola::table {
 
 struct TableCall : Call {
-  enum class Operation : uint8_t { fetch, push, intend, tick, barrier, secure, release };
+  enum class Operation : uint8_t { fetch, push, intend, tick, barrier, secure, release, expire };
   explicit TableCall(Operation o) : Call(StateMachineId::table), operation(o) {}
 
   Operation operation;
@@ -76,6 +76,16 @@ struct IntendCall : TableCall {
   IntendCall() : TableCall(Operation::intend) {}
 
   std::vector<Intent> intents;
+};
+
+// Removes expired rows (owner/row_expiry.h) from some of this node's partitions, so few that the
+// event loop is not held up for long. It is done at once.
+struct ExpireCall : TableCall {
+  ExpireCall() : TableCall(Operation::expire) {}
+
+  TableId table;
+  uint64_t step = 0;            // of the job
+  uint32_t next_partition = 0;  // in and out: the first one that has not been checked
 };
 
 // What a worker has done with the pointers to one table's rows, which it now gives up. A pinned

@@ -240,6 +240,16 @@ uint64_t Client::secure(bool wait) {
   return call.safe_point;
 }
 
+void Client::expire(TableId table, uint64_t step) {
+  table::ExpireCall call;
+  call.table = table;
+  call.step = step;
+  while (call.next_partition < tables_[table].homes.size()) {
+    calls_->post(call, clock_);
+    calls_->wait(call, table, &TableStats::wait_clock);
+  }
+}
+
 void Client::barrier() {
   if (tables_.ticks_alone() && tables_.place().workers() == 1) return;
   table::FlushCall& call = prepare_flush(TableCall::Operation::barrier);

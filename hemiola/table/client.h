@@ -136,6 +136,11 @@ class Client final : public SampledRows {
   uint64_t secure(bool wait);
   uint64_t safe_point() const { return tables_.safe_point.load(std::memory_order_acquire); }
 
+  // Removes the rows of this node that have expired by this step of the job (owner/row_expiry.h).
+  // REQUIRES: the table has GrowthLimits::expire_after. All workers have passed a barrier, and none
+  // uses the table before the next one, which also makes the cached copies of these rows too old.
+  void expire(TableId table, uint64_t step);
+
   // By table.
   const std::vector<TableStats>& stats() const { return stats_; }
 

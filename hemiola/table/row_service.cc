@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "hemiola/table/clock_tree.h"
+#include "hemiola/table/owner/row_expiry.h"
 
 namespace hemiola::table {
 namespace {
@@ -11,6 +12,8 @@ namespace {
 constexpr size_t kMostLogBytes = size_t{24} << 20;
 // With backups, leased rows are written back after so many times TableOptions::pace.
 constexpr int64_t kPacesPerWriteBack = 10;
+// After checking so much for expired rows the event loop gets a turn, so that heartbeats continue.
+constexpr size_t kExpiryBytesPerCall = size_t{16} << 20;
 
 }  // namespace
 
@@ -284,6 +287,21 @@ void RowService::flush(const FlushCall& call, RowUses& uses) {
   if (call.operation == Operation::tick || call.operation == Operation::barrier)
     parts.evictor.tick();
   parts.evictor.finish();
+}
+
+void RowService::expire(ExpireCall& call) {
+  for (size_t bytes = 0;
+       call.next_partition < table_.homes.size() && bytes < kExpiryBytesPerCall;) {
+    const uint32_t number = call.next_partition++;
+    Partition* const partition = table_.store->owned(number);
+    if (partition == nullptr) continue;
+    const auto guard = table_.store->lock();
+    bytes += partition->bytes();
+    const ExpiryCheck check = check_expiry(*partition, table_.options, call.step);
+    if (check.expired.empty() && !check.has_dated_rows) continue;
+    replicator_.note_rewrite(number);
+    table_.store->remove_rows(number, check.expired);
+  }
 }
 
 void RowService::act_on_intents(WorkerId worker, Clock clock) {

@@ -41,6 +41,7 @@ class RowService final : public TableService {
   void push(const TableCall& call, TablePush& part) override;
   void intend(const TableCall& call, std::vector<Intent>& intents) override;
   void flush(const FlushCall& call, RowUses& uses) override;
+  void expire(ExpireCall& call) override;
   std::optional<NodeId> backlog() const override;
 
   uint64_t flushed() const override { return table_.log.last_number(); }

@@ -34,6 +34,9 @@ void WorkerCalls::take(TableCall& call) {
   } else if (call.operation == Operation::intend) {
     for (const auto& service : services_)
       service->intend(call, static_cast<IntendCall&>(call).intents);
+  } else if (call.operation == Operation::expire) {
+    auto& expire = static_cast<ExpireCall&>(call);
+    services_[expire.table.value]->expire(expire);
   } else {
     flush(static_cast<FlushCall&>(call));
   }
@@ -102,6 +105,7 @@ bool WorkerCalls::may_complete(const TableCall& call) const {
     case Operation::release:
       return !backlog();
     case Operation::intend:
+    case Operation::expire:
       return true;
     case Operation::tick:
       return !backlog() && context_.tables.gate().may_start(call.clock, clocks_.slowest());

@@ -206,7 +206,7 @@ class Run {
   std::vector<double> sum(std::vector<double> values);
   void barrier();
   // The number of rows of a table. For a sparse table, in which any 64-bit number is a key, this
-  // counts the rows that were used so far.
+  // counts the rows that are stored.
   uint64_t count_rows(const Table& table);
   // Divides the keys of all rows among the workers, and returns this worker's share. In a sparse
   // table, a key goes to a worker on the node that owns (stores) the row. The workers can then pull

@@ -81,6 +81,11 @@ struct TableShape {
   // within a push counts once. The counts take bounded memory and have no backup, so a key may need
   // more pushes if it is very rare, or after a change of the membership or a resume.
   uint64_t admit_after = 1;
+  // A row that no push has changed for at least so many steps is removed, and its key starts
+  // afresh. With 0 rows stay. The job's count of steps is that of its busiest worker. Rows are
+  // removed only in collective operations (see run.h), so an endless stream must be cut into loops
+  // over blocks. If these are short, a row is gone after one and a half times this number of steps.
+  uint64_t expire_after = 0;
 };
 
 // Optional details for the overload of Run::table() that takes a TableSpec.

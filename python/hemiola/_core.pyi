@@ -106,7 +106,7 @@ class Worker:
               /) -> None: ...
     def table(self, name: str, rows: int, dim: int, init: tuple[str, float, float, Any],
               optimizer: tuple[str, float, float, float, float, float], partitions: int,
-              exact: bool, admit_after: int, /) -> int:
+              exact: bool, admit_after: int, expire_after: int, /) -> int:
         """Returns the table's number. The arrays below are contiguous int64 or float32."""
     def pull(self, numpy: NumPy, table: int, dim: int, ids: Any, /) -> np.ndarray | None:
         """None if the ids are not such an array."""

@@ -108,7 +108,7 @@ class Run:
 
     def table(self, name: str, dim: int = 1, *, rows: int | None = None, init: Any = None,
               optimizer: RowOptimizer | None = None, exact: bool = False,
-              partitions: int = 0, admit_after: int = 1) -> Table:
+              partitions: int = 0, admit_after: int = 1, expire_after: int | None = None) -> Table:
         """Declares a table of rows that all workers share. docs/python/tables.md is the guide.
 
         Args:
@@ -125,9 +125,11 @@ class Run:
             partitions: the number of parts that move between nodes under the scheme "rotate".
             admit_after: a sparse table stores a row only at the push with this number to its id,
                 counted over all workers, and drops the earlier ones. It may be up to 255.
+            expire_after: a sparse table removes the rows that no push has changed for at least so
+                many steps. It does so in collective operations, such as the end of blocks().
         """
         table = Table(self._engine, name, dim, rows, init, optimizer, exact, partitions,
-                      admit_after)
+                      admit_after, expire_after)
         self._has_tables = True
         return table
 

@@ -76,6 +76,17 @@ def test_an_id_is_stored_from_its_third_push_on(run):
     assert table.pull(["a", "b"]).tolist() == [[2], [0]] and run.count_rows(table) == 1
 
 
+def test_a_row_expires_when_it_is_no_longer_pushed_to(run):
+    for wrong in {"expire_after": 0}, {"expire_after": 1.5}, {"expire_after": 2, "exact": True}:
+        refusal(run.table, "wrong", **wrong)
+    table = run.table("t", init=hemiola.constant(5), expire_after=20)
+    for epoch in run.epochs(4):
+        for _ in run.blocks(10, size=1):
+            table.push(["always", f"in {epoch}"], [[1], [1]])
+    ids = ["always", "in 0", "in 1", "in 2", "in 3"]
+    assert table.pull(ids).ravel().tolist() == [45, 5, 5, 15, 15] and run.count_rows(table) == 3
+
+
 def test_ids_and_updates_come_in_any_container_layout_and_shape(run):
     table = run.table("t", rows=6, dim=2, init=numbered(6, 2))
     ids, unaligned = np.array([4, 2, 0]), np.zeros(25, np.uint8)[1:].view(np.int64)

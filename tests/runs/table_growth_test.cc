@@ -152,6 +152,159 @@ TEST(Admission, A_resumed_run_keeps_its_rows_and_may_change_the_threshold) {
   EXPECT_EQ(saved_rows(folder), (std::map<int64_t, float>{{-1, 4}, {3, 1}}));
 }
 
+// A stream of epochs, each with new keys, that also returns to keys of earlier epochs. Every worker
+// takes kSteps steps in an epoch, so the job's count of steps does not depend on who is fast. A
+// table whose `expire_after` is two epochs then has exactly the rows of the last two.
+struct Stream {
+  static constexpr int kSteps = 4;
+  static constexpr uint64_t kKeys = 300;
+
+  // Group 0 is always in use. Each other group comes in one epoch, and returns after a pause that
+  // it survives or, if its number is even, after one that it does not.
+  static std::vector<int> groups_in(int epoch) {
+    std::vector<int> groups{0, epoch + 1};
+    if (epoch >= 2 && (epoch - 1) % 2 == 1) groups.push_back(epoch - 1);
+    if (epoch >= 3 && (epoch - 2) % 2 == 0) groups.push_back(epoch - 2);
+    return groups;
+  }
+  // By group: the number of epochs in which it was pushed to since its rows were created.
+  static std::map<int, float> live_groups_after(int last_epoch) {
+    std::map<int, float> values;
+    std::map<int, int> last_use;
+    for (int epoch = 0; epoch <= last_epoch; ++epoch) {
+      for (const int group : groups_in(epoch)) ++values[group], last_use[group] = epoch;
+      std::erase_if(values, [&](auto& group) { return last_use[group.first] <= epoch - 2; });
+    }
+    return values;
+  }
+  static std::vector<int64_t> keys_of(int group) { return scattered_keys(group * kKeys, kKeys); }
+
+  void operator()(Run& run) {
+    const Table table = run.table("t", {.expire_after = expire_after});
+    for (const int epoch : run.epochs(epochs)) {
+      // The updates set the values instead of adding 1, so that repeating them does no harm.
+      run.once([&] {
+        for (const int group : groups_in(epoch)) {
+          std::vector<float> updates = column_of(table.pull(keys_of(group)));
+          const float wanted = live_groups_after(epoch).at(group);
+          for (float& update : updates) {
+            is_right = is_right && (update == wanted - 1 || (has_faults && update == wanted));
+            update = wanted - update;
+          }
+          table.push(keys_of(group), updates);
+        }
+      });
+      for (int step = 0; step < kSteps; ++step) {
+        table.prefetch(keys_of(std::max(epoch - 1, 0)), 1);
+        table.pull(keys_of(std::max(epoch - 1, 0)));
+        run.step(1);
+      }
+      if (before_check) before_check(run, epoch);
+      const uint64_t rows = run.count_rows(table);
+      is_right = is_right && rows == live_groups_after(epoch).size() * kKeys;
+      // A process that catches up would read later values here.
+      has_faults ? run.once([&] { check(table, epoch); }) : check(table, epoch);
+    }
+  }
+
+  void check(const Table& table, int epoch) {
+    std::map<int, float> live = live_groups_after(epoch);
+    for (int group = 0; group <= epoch + 1; ++group)
+      is_right =
+          is_right && column_of(table.pull(keys_of(group))) == std::vector(kKeys, live[group]);
+    checked_epochs = std::max(checked_epochs, epoch + 1);
+  }
+
+  bool is_right_under(const Config& config) {
+    result = simulate(config, std::ref(*this));
+    return is_right && checked_epochs == epochs;
+  }
+
+  uint64_t expire_after = 2 * kSteps;
+  int epochs = 7;
+  bool has_faults = false;
+  std::function<void(Run&, int epoch)> before_check = {};
+  bool is_right = true;
+  int checked_epochs = 0;
+  Result result = {};
+};
+
+TEST(Expiry, Exactly_the_rows_that_were_not_updated_go_and_their_keys_start_afresh) {
+  for_each_table_config([](const Config& config) { EXPECT_TRUE(Stream().is_right_under(config)); });
+  for (const uint64_t wrong : {0, Stream::kSteps, 2 * Stream::kSteps + 1}) {
+    EXPECT_FALSE(Stream{.expire_after = wrong}.is_right_under(silent({.nodes = 3})))
+        << "the control";
+  }
+}
+
+TEST(Expiry, A_resumed_run_removes_the_same_rows) {
+  const test::TempFolder folder;
+  EXPECT_TRUE(Stream{.epochs = 3}.is_right_under(runtime::in_folder(folder, {.nodes = 2})));
+  EXPECT_TRUE(Stream{}.is_right_under(runtime::resuming(runtime::in_folder(folder, {.nodes = 3}))));
+  EXPECT_EQ(saved_rows(folder).size(), Stream::live_groups_after(6).size() * Stream::kKeys);
+}
+
+// A check takes far less time than the steps, so the faults are aimed at one. The first and the
+// last epoch have checks too.
+TEST(Expiry, Nodes_may_fail_and_join_at_any_moment_of_a_check) {
+  Config config = silent({.nodes = 4, .scheme = "ssp(1)"});
+  config.simulation.ns_per_example = 1e7;
+  std::map<int, double> check_times;
+  const auto note_time = [&](hemiola::Run& run, int epoch) { check_times[epoch] = run.now(); };
+  ASSERT_TRUE((Stream{.has_faults = true, .before_check = note_time}.is_right_under(config)));
+  uint32_t nodes_lost = 0;
+  for (uint64_t seed = 0; seed < 5 * runtime::seeds_each(); ++seed) {
+    SCOPED_TRACE(seed);
+    Random random(seed);
+    const auto node = static_cast<uint32_t>(random.below(4));
+    const double at = check_times[static_cast<int>(random.below(7))] + random.uniform(0, 1e-3);
+    config.simulation.kills = {{node, at}};
+    config.simulation.restarts.clear();
+    // The second node has neither the rows of the first nor their backups.
+    if (seed % 3 == 1)
+      config.simulation.kills.push_back({(node + 2) % 4, at + random.uniform(0, 1e-4)});
+    if (seed % 3 == 2) config.simulation.restarts = {{node, at + random.uniform(0.001, 0.1)}};
+    Stream stream{.has_faults = true};
+    ASSERT_TRUE(stream.is_right_under(config));
+    nodes_lost += stream.result.nodes_lost;
+  }
+  EXPECT_GT(nodes_lost, 4 * runtime::seeds_each());
+}
+
+// Each block pushes to keys of its own and to some that stay in use. Blocks may be repeated, so
+// only lower bounds are known for the values.
+TEST(Expiry, An_endless_stream_of_blocks_keeps_the_table_small_and_the_live_rows) {
+  constexpr uint64_t kLoops = 12, kBlocks = 50, kNewKeys = 20;
+  runtime::for_each_kill(
+      {"ssp(2)", "async"}, runtime::seeds_each() / 2, 0.5, [&](const Config& config) {
+        const bool zero_copy = config.seed % 2 == 0;
+        const std::vector<int64_t> lasting = scattered_keys(1 << 30, 100);
+        simulate(config, [&](hemiola::Run& run) {
+          // A loop has at least 4 steps, because there are at most 16 workers.
+          const Table table = run.table("t", {.admit_after = 2, .expire_after = 4});
+          for (const int loop : run.epochs(kLoops)) {
+            const auto train = [&](uint64_t block) {
+              const std::vector<int64_t> keys =
+                  scattered_keys((loop * kBlocks + block) * kNewKeys, kNewKeys);
+              for (int push = 0; push < 3; ++push) table.push(keys, ones(keys));
+              table.push(lasting, ones(lasting));
+              run.step(2);
+            };
+            if (zero_copy) {
+              run.for_each_block({.blocks = std::vector(kBlocks, BlockSpec{.examples = 2})},
+                                 [&](Block& block) { train(block.index()); });
+            } else {
+              for (const Examples block : run.blocks(2 * kBlocks, 2)) train(block[0] / 2);
+            }
+          }
+          EXPECT_EQ(run.count_rows(table), lasting.size() + kBlocks * kNewKeys);
+          run.once([&] {
+            EXPECT_GE(std::ranges::min(column_of(table.pull(lasting))), kLoops * kBlocks - 2);
+          });
+        });
+      });
+}
+
 void expect_refusal(const Config& config, const std::function<void(Run&)>& work) {
   expect_error(ErrorCode::invalid_input, [&] { simulate(silent(config), work); });
 }
@@ -159,6 +312,7 @@ void expect_refusal(const Config& config, const std::function<void(Run&)>& work)
 TEST(GrowthLimits, Impossible_declarations_and_calls_are_refused) {
   const TableShape shapes[] = {{.admit_after = 0},
                                {.admit_after = 256},
+                               {.rows = 4, .expire_after = 5},
                                {.rows = 4, .admit_after = 2},
                                {.state_dim = 1, .admit_after = 2},
                                {.exact = true, .admit_after = 2}};

@@ -48,9 +48,10 @@ struct GrowthLimits {
   // Up to this number, counts stay exact in the bf16 of compressed rows.
   static constexpr uint32_t kMostPushesToAdmit = 255;
 
-  uint32_t admit_after = 1;  // pushes to a key, the last of which creates its row
+  uint32_t admit_after = 1;   // pushes to a key, the last of which creates its row
+  uint64_t expire_after = 0;  // steps without an update, after which a row may go; 0: never
 
-  bool any() const { return admit_after > 1; }
+  bool any() const { return admit_after > 1 || expire_after > 0; }
 };
 
 struct TableOptions {

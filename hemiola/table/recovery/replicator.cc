@@ -52,6 +52,22 @@ std::vector<NodeId> Replicator::wanted_followers(uint32_t partition) const {
   return wanted;
 }
 
+// Until the whole snapshot arrives, the followers keep the rows as they were. If this node fails
+// first, such a copy takes over. If another one fails, the new base_version makes them stale, so
+// that no later snapshot builds on their slots.
+void Replicator::note_rewrite(uint32_t number) {
+  Partition& partition = *table_.store->owned(number);
+  partition.forget_changes();
+  partition.state.base_version = ++partition.state.version;
+  for (Batch& batch : batches_) {
+    std::erase_if(batch.snapshots,
+                  [&](const SentSnapshot& sent) { return sent.partition == number; });
+  }
+  if (copies_[number].followers.empty()) return;
+  copies_[number].is_rewritten = true;
+  changed_partitions_.push_back(number);
+}
+
 uint64_t Replicator::request_sweep(bool hurry) {
   requested_sweep_ = begun_.number + 1;
   if (hurry) hurried_sweep_ = requested_sweep_;
@@ -91,7 +107,7 @@ void Replicator::continue_sweep() {
     for (; left_in_sweep_ > 0 && batch.bytes < kSectionBytes; --left_in_sweep_) {
       const uint32_t partition = changed_partitions_.front();
       changed_partitions_.pop_front();
-      if (!table_.store->owned(partition)->state.changed.empty())
+      if (!table_.store->owned(partition)->state.changed.empty() || copies_[partition].is_rewritten)
         send_snapshot(partition, {}, batch);
     }
     if (left_in_sweep_ > 0) return;
@@ -160,7 +176,7 @@ void Replicator::send_snapshot(uint32_t number, std::span<const NodeId> new_foll
     partition.forget_changes();
   }
   // All followers must get the same values, even if workers change rows meanwhile.
-  const bool is_whole = !new_followers.empty();
+  const bool is_whole = std::exchange(others.is_rewritten, false) || !new_followers.empty();
   const bool is_skipped = table_.options.sabotage == Sabotage::backup_skipped && !is_whole;
   Writer writer(64 + sent.changed.size() * (table_.format.float_form().bytes() + sizeof(Key)));
   others.known_rows =

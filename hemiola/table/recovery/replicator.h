@@ -28,7 +28,8 @@ namespace hemiola::table {
 struct OtherCopies {
   std::vector<NodeId> followers;
   std::vector<NodeId> stale;
-  uint32_t known_rows = 0;  // all followers have, or are being sent, the rows in slots below this
+  uint32_t known_rows = 0;    // all followers have, or are being sent, the rows in slots below this
+  bool is_rewritten = false;  // the followers need a whole snapshot (Replicator::note_rewrite)
 };
 
 class Replicator {
@@ -49,6 +50,10 @@ class Replicator {
     if (changed.empty()) changed_partitions_.push_back(row.partition);
     changed.push_back(row.slot);
   }
+
+  // Any rows of this partition may change or move to other slots, without a note_change(). The next
+  // sweep therefore sends it whole. Call it before rows move. REQUIRES: the store's lock.
+  void note_rewrite(uint32_t partition);
 
   // Returns the number of a sweep that will cover all changes so far. With `hurry` it does not wait
   // for TableOptions::pace to pass.

@@ -154,6 +154,25 @@ uint32_t Partition::append(Key new_key) {
   return slot;
 }
 
+void Partition::remove(std::span<const uint32_t> slots) {
+  if (slots.empty()) return;
+  uint32_t kept = slots[0];
+  for (uint32_t slot = kept; slot < size_; ++slot) {
+    if (!slots.empty() && slots[0] == slot) {
+      slots = slots.subspan(1);
+    } else {
+      std::memcpy(row(kept++) - shape_.key_floats, row(slot) - shape_.key_floats,
+                  stride_ * sizeof(float));
+    }
+  }
+  size_ = kept;
+  const size_t chunks = size_ == 0 ? 0 : shape_.layout.position_of(size_ - 1).chunk + 1;
+  for (; chunks_.size() > chunks; chunks_.pop_back())
+    pool_of_chunk(chunks_.size() - 1).free(chunks_.back() - shape_.key_floats);
+  if (has_flags_) flags_.resize(chunks);
+  rebuild_index();
+}
+
 void Partition::insert_into_index(uint32_t slot, uint64_t hash) {
   size_t at = home_of(hash);
   while (index_[at] != 0) at = after(at);

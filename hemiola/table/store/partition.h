@@ -18,7 +18,7 @@
 
 namespace hemiola::table {
 
-// A row on its owner. The pointers are valid until the membership changes.
+// A row on its owner. The pointers are valid until the membership changes, or rows expire.
 struct OwnedRow {
   // Bits of `flags`. Only the event loop writes them.
   static constexpr uint8_t kChanged = 1;      // it is listed in CopyState::changed
@@ -113,6 +113,9 @@ class Partition {
   uint32_t find(Key key, uint64_t hash) const;
   // Adds a row with its initial value. REQUIRES: there is none with this key.
   uint32_t append(Key key);
+  // Removes the rows in these slots, which are in ascending order, and frees their memory. The
+  // later rows move up. REQUIRES: it is owned, and no row has a flag set.
+  void remove(std::span<const uint32_t> slots);
 
   CopyState state;
 

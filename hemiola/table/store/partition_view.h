@@ -11,7 +11,8 @@
 
 namespace hemiola {
 
-// It stays valid until the membership changes. Its values are constant while no worker trains.
+// It stays valid until the membership changes or rows expire. Its values are constant while no
+// worker trains.
 struct PartitionView {
   uint32_t number = 0;  // as in store/partitioning.h, or as in rotation/rotation.h
   uint32_t rows = 0;

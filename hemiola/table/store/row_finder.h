@@ -1,7 +1,9 @@
 // Looks up the rows that this node owns by their keys, on behalf of one worker or one other node. A
-// push usually follows a pull of the same keys, so it reuses the result of that look-up. Rows never
-// move in memory, so the result is still valid.
+// push usually follows a pull of the same keys, so it reuses the result of that look-up. Rows move
+// in memory only when some expire, so until then the result is still valid.
 #pragma once
+
+#include <utility>
 
 #include "hemiola/table/store/recent_lists.h"
 #include "hemiola/table/store/row_store.h"
@@ -15,6 +17,7 @@ class RowFinder {
   explicit RowFinder(RowStore& store) : store_(&store) {}
 
   std::span<OwnedRow> find(std::span<const Key> keys) {
+    forget_moved_rows();
     // Dense rows are found without a search.
     std::vector<OwnedRow>& rows =
         recent_.add(store_->partitioning().sparse() ? keys : keys.first(0));
@@ -24,6 +27,7 @@ class RowFinder {
   }
 
   std::span<OwnedRow> find_or_create(std::span<const Key> keys) {
+    forget_moved_rows();
     std::vector<OwnedRow>* const known = recent_.find(keys);
     std::vector<OwnedRow>& rows = known ? *known : recent_.add({});
     if (rows.size() < keys.size()) rows.resize(keys.size());
@@ -33,7 +37,12 @@ class RowFinder {
   }
 
  private:
+  void forget_moved_rows() {
+    if (std::exchange(removals_, store_->removals()) != store_->removals()) recent_ = {};
+  }
+
   RowStore* store_;
+  uint64_t removals_ = 0;
   RecentLists<std::vector<OwnedRow>> recent_;
 };
 

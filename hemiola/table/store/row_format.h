@@ -4,7 +4,8 @@
 // In a table with GrowthLimits the last float of a row is its *growth column*. In a cached copy of
 // a row that is not admitted yet it is minus the number of pushes that the row still needs. The
 // copy thus drops the same updates as the owner, and a worker reads its own pushes from the one
-// that admits the row. Each update that is applied sets the column to 0.
+// that admits the row. Each update that is applied sets the column to 0. A positive value in a
+// stored row is a step of the job after which it has not been updated (owner/row_expiry.h).
 #pragma once
 
 #include <algorithm>

@@ -133,6 +133,11 @@ Partition& RowStore::reset(uint32_t number) {
   return *partitions_[number];
 }
 
+void RowStore::remove_rows(uint32_t number, std::span<const uint32_t> slots) {
+  owned(number)->remove(slots);
+  removals_ += slots.size();
+}
+
 void RowStore::make_array() {
   const TableSpec& spec = shape_.spec;
   array_ = Arena<float>(spec.rows * shape_.stride);

@@ -59,6 +59,10 @@ class RowStore {
   // `with_flags`: each row gets OwnedRow::flags, which are needed if the job has other nodes.
   void own(uint32_t number, bool with_flags);
   void disown(uint32_t number);
+  // Partition::remove() for an owned partition. REQUIRES: lock(), and no worker uses the table.
+  void remove_rows(uint32_t number, std::span<const uint32_t> slots);
+  // Grows with each removal, which makes all earlier results of find() invalid.
+  uint64_t removals() const { return removals_; }
   // Makes all partitions of a dense table in one array, which a model's inner loops can index
   // directly.
   void make_array();
@@ -75,6 +79,7 @@ class RowStore {
   std::vector<std::unique_ptr<Partition>> partitions_;
   std::vector<Partition*> owned_;        // the same, but only those that this node owns
   std::vector<PushCounts> push_counts_;  // by partition; empty if every push creates its row
+  uint64_t removals_ = 0;
 };
 
 }  // namespace hemiola::table

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <numeric>
+
 #include "hemiola/table/store/row_finder.h"
 
 namespace hemiola::table {
@@ -54,6 +56,35 @@ TEST(RowStore, Looking_creates_no_row_and_a_later_push_finds_one_that_another_ha
   for (const OwnedRow& row : reader.find(keys)) EXPECT_EQ(row.values, nullptr);
   const auto created = other.find_or_create(keys), found = reader.find_or_create(keys);
   EXPECT_TRUE(std::ranges::equal(created, found, {}, &OwnedRow::values, &OwnedRow::values));
+}
+
+TEST(RowStore, Removed_rows_give_up_their_memory_and_the_others_are_still_found) {
+  const TableSpec spec = spec_with_rows(0);
+  RowStore store(spec);
+  Partition& partition = store.reset(5);
+  store.own(5, true);
+  const size_t empty_bytes = partition.bytes();
+  std::vector<Key> keys = keys_up_to(500'000, true);
+  std::erase_if(keys, [&](Key key) { return store.partitioning().partition_of(key) != 5; });
+  RowFinder finder(store);
+  for (const uint32_t kept_every : {2U, 100U}) {
+    finder.find_or_create(keys);
+    std::vector<uint32_t> removed;
+    for (const OwnedRow& row : finder.find(keys)) row.values[0] = static_cast<float>(row.slot);
+    for (uint32_t slot = 0; slot < keys.size(); ++slot) {
+      if (slot % kept_every != 1) removed.push_back(slot);
+    }
+    store.remove_rows(5, removed);
+    const auto rows = finder.find_or_create(keys);
+    for (uint32_t i = 0; i < keys.size(); ++i) {
+      ASSERT_EQ(store.key_of(rows[i]), keys[i]);
+      ASSERT_EQ(rows[i].values[0] == static_cast<float>(i), i % kept_every == 1);
+    }
+    removed.resize(keys.size());
+    std::iota(removed.begin(), removed.end(), 0U);
+    store.remove_rows(5, removed);
+    EXPECT_EQ(partition.bytes(), empty_bytes);
+  }
 }
 
 TEST(RowStore, A_backup_gets_its_index_when_it_becomes_the_owner) {

@@ -45,18 +45,21 @@ class Table:
     """
 
     def __init__(self, engine: Engine, name: str, dim: int, rows: int | None, init: Any,
-                 optimizer: RowOptimizer | None, exact: bool, partitions: int, admit_after: int):
+                 optimizer: RowOptimizer | None, exact: bool, partitions: int, admit_after: int,
+                 expire_after: int | None):
         if not isinstance(name, str) or not name.isprintable():
             raise Error(f"the name of a table must be a printable string, not {name!r}")
         self._name, self._adds = name, optimizer is None
         self._dim = whole_number(dim, f"`dim` of `{name}`", 1, MAX_COUNT)
         self._rows = None if rows is None else whole_number(rows, f"`rows` of `{name}`", 1)
+        lifetime = (0 if expire_after is None else
+                    whole_number(expire_after, f"`expire_after` of `{name}`", 1))
         self._engine = engine
         self._number = engine.call(
             "table", name, self._rows or 0, self._dim,
             _init_fields(init, name, self._rows, self._dim), optimizer_fields(optimizer, name),
             whole_number(partitions, f"`partitions` of `{name}`", 0, MAX_COUNT), bool(exact),
-            whole_number(admit_after, f"`admit_after` of `{name}`", 1, MAX_COUNT))
+            whole_number(admit_after, f"`admit_after` of `{name}`", 1, MAX_COUNT), lifetime)
 
     def __repr__(self) -> str:
         return f"<Table {self._name}, {self._rows or 'sparse'} rows of {self._dim} floats>"
