@@ -10,7 +10,9 @@
 
 namespace hemiola {
 
-// Jobs with the same key cost about the same. Example: "mf dim=16 adagrad nodes".
+// Jobs with the same key cost about the same. The key consists of the model's name, the settings
+// that affect the cost and differ from their defaults, and "node" or "nodes" for one or several
+// nodes. For matrix factorisation it may be "mf dim=16 nodes".
 std::string calibration_key(const Job& job);
 
 // Returns nullopt if the file does not exist or has no such job. Throws Error for an invalid file.

@@ -18,8 +18,9 @@
 
 namespace hemiola {
 
-// The subcommands. `node`, `remote_wrapper` and `serve_membership` are internal: Hemiola uses them
-// to start its own processes.
+// The subcommands. `node`, `remote_wrapper` and `serve_membership` are internal. With them Hemiola
+// starts a training node, the wrapper that runs a node on another host, and the server that stores
+// the list of a job's nodes.
 enum class Verb : uint8_t {
   train,
   run,
@@ -53,13 +54,17 @@ struct Command {
   std::string model;                   // for Verb::options; empty: all models
   bool all_options = false;            // for Verb::options: also the uncommon settings
   std::vector<std::string> overrides;  // "key=value"
-  // The run's folder, the checkpoint to resume, the output, injected faults and the simulator's
-  // settings. Its ns_per_example is 0 unless it was given.
+  // The run's folder, the checkpoint to resume, what to print and write, injected faults and the
+  // simulator's settings. The simulated computing time per example, ns_per_example, is 0 unless the
+  // user has given it.
   Config config{.simulation = {.ns_per_example = 0}};
+  // The file in which `calibrate` records the measured time per example, and from which `sim` reads
+  // it.
   std::string calibration = "runs/calibration.json";
-  Duration tuning_time = seconds(600);
-  // How to start the nodes. Its `command` is set for Verb::run and Verb::remote_wrapper, and its
-  // `program` is empty unless the user has named one.
+  Duration tuning_time = seconds(600);  // how long `tune` searches for good settings
+  // How to start the nodes. Its `command`, which every node runs, is set for Verb::run and
+  // Verb::remote_wrapper. Its `program`, the path of `hemiola`, is empty unless the user has given
+  // one.
   LaunchOptions launching;
   NodesOptions nodes;
   DataSetOptions data;
@@ -80,7 +85,8 @@ struct Stop {
 // Throws Error for a value that a flag cannot have.
 std::variant<Command, Stop> parse_command_line(int argc, const char* const* argv);
 
-// The job file's settings, then the overrides. Throws Error.
+// Returns the job file's settings with the overrides applied, as text that is not checked yet.
+// Throws Error.
 JobText job_of(const Command& command);
 
 }  // namespace hemiola

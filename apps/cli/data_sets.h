@@ -13,11 +13,11 @@ struct DataSetOptions {
   std::string name;  // empty: list the data sets
   std::string out;   // the folder; empty: runs/NAME
   uint64_t seed = 1;
-  double examples = 1e6;  // only for generated sets
+  double examples = 1e6;  // how many to generate; only for generated sets
 };
 
 // Writes the data set to its folder and returns a description. Throws Error for an unknown name
-// (and suggests the most similar one), or if this machine lacks the files.
+// (and suggests the most similar one), or if the files to convert are not installed.
 std::string make_data_set(const DataSetOptions& options);
 
 }  // namespace hemiola

@@ -7,10 +7,11 @@
 namespace hemiola {
 
 struct ExportOptions {
-  std::string folder;  // of a run, or of its model
+  std::string folder;  // the output folder of a training run, or the model's folder in it
   std::string format;  // npy, csv, word2vec, word2vec-binary or safetensors
   std::string table;   // empty: all tables; for word2vec formats only the first
-  std::string out;     // file, or folder for several; empty: `export` in the run's folder
+  // The file to write, or a folder if there are several. If empty, `export` in the run's folder.
+  std::string out;
 };
 
 // Writes a line to `out` for each file. Throws Error.

@@ -1,4 +1,4 @@
-// `hemiola inspect`: describes the checkpoints and the model of a run.
+// `hemiola inspect`: describes the checkpoints and the saved model in a training run's folder.
 #pragma once
 
 #include <iosfwd>

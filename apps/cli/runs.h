@@ -9,7 +9,8 @@
 namespace hemiola {
 
 struct RunsOptions {
-  std::vector<std::string> remove;  // NAME/7 or a folder; empty: list all
+  // The runs to delete, each given as NAME/NUMBER or as a folder. If empty, all runs are listed.
+  std::vector<std::string> remove;
 };
 
 // Throws Error if a run to delete is still running or does not exist.

@@ -8,7 +8,8 @@
 
 namespace hemiola {
 
-// `file` is set if the command names a file of data instead of a job file.
+// `text` holds the job's settings as the user wrote them. `file` is null, unless the command names
+// a file of data instead of a job file (a file of settings).
 int train_command(JobText text, const Command& command, const FileJob* file);
 int sim_command(const JobText& text, const Command& command);
 int calibrate_command(JobText text, const Command& command);
@@ -16,8 +17,8 @@ int tune_command(const JobText& text, const Command& command, const FileJob* fil
 
 // `hemiola run`: starts a user's program once per node, and restarts those that fail.
 int run_command(const Command& command);
-// `hemiola node`: trains as one node of the job that the supervisor (the process that has started
-// this one) describes.
+// `hemiola node`: trains as one node of a job. The supervisor, which is the process that has
+// started this one, sends it the job's settings.
 int node_command();
 // `hemiola join` and `hemiola leave`: add nodes to a running job, or remove them.
 int resize_command(const Command& command);

@@ -33,7 +33,8 @@ inline std::vector<uint64_t> hashes_of(const Dictionary& names) {
 // What measured_text() returns if nothing is held out.
 inline constexpr const char* kOnTraining = "the training data";
 
-// Describes the data on which a model is evaluated, such as "9.9 k held-out ratings".
+// Describes the data on which a model is evaluated, such as "9.9 k held-out ratings". `held_out` is
+// the number of examples, and `what` is the word for them.
 inline std::string measured_text(uint64_t held_out, const std::string& what) {
   return held_out > 0 ? human_count(static_cast<double>(held_out)) + " held-out " + what
                       : kOnTraining;

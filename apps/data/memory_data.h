@@ -1,4 +1,5 @@
-// Training data that a program passes in memory to a single-node job in its own process.
+// Training data that are passed in memory instead of in files. This is for code that trains a
+// built-in model on a single node, inside its own process.
 #pragma once
 
 #include "data/ratings/ids.h"
@@ -8,7 +9,7 @@
 
 namespace hemiola {
 
-// The program fills the member that its model trains on. Loading moves the data out of that member,
+// The caller fills the member that its model trains on. Loading moves the data out of that member,
 // so an object can be used for only one job.
 struct MemoryData {
   MemoryData() = default;

@@ -11,14 +11,16 @@
 
 namespace hemiola {
 
-// The type of input that a model trains on.
+// The type of input that a model trains on. `examples` are sparse feature vectors with labels, and
+// `numbers` are the generated input of the model that only counts (CountModel).
 enum class DataForm : uint8_t { ratings, examples, triples, text, images, numbers, documents };
 
-struct MemoryData;
+struct MemoryData;  // training data that the calling program holds in memory
 
 struct DataOptions {
-  // The file format. `table` is a CSV file or similar with a label; `bow` is bags of words.
+  // The file format. `table` is a CSV file or similar with a label column; `bow` is bags of words.
   enum class Kind : uint8_t { synthetic, ratings, libsvm, triples, text, images, table, bow };
+  // Which synthetic data to generate (see generated/).
   enum class Generator : uint8_t { ratings, clicks, sparse, lasso, numbers };
 
   Kind kind = Kind::synthetic;
@@ -30,7 +32,7 @@ struct DataOptions {
   bool skip_bad = false;               // skip malformed lines instead of failing
   double hold_out = 0.1;               // the fraction held out for testing if there is no test file
   std::string cache = "runs/.packed";  // where parsed data are cached; empty disables caching
-  uint32_t memory_mb = 0;              // limit on the resident part of caches; 0 for no limit
+  uint32_t memory_mb = 0;              // how much of the cached data may be in RAM; 0: no limit
 };
 
 // Registers the fields of `o` as settings that a job can set.

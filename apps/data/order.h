@@ -11,9 +11,10 @@
 
 namespace hemiola {
 
-// `train` and `others` are columns of ids into `names`, and are rewritten in place. Assigns new ids
-// in order of decreasing frequency in `train`, keeping the order of ties, and drops names that
-// occur in no column. Returns how many names occur in `train`; the others get the ids after them.
+// `train` (the training set) and `others` (such as the test set) are columns of ids into `names`,
+// and are rewritten in place. Assigns new ids in order of decreasing frequency in `train`, keeping
+// the order of ties, and drops names that occur in no column. Returns how many names occur in
+// `train`; the remaining names get the ids after them.
 uint32_t order_by_use(Dictionary& names, std::initializer_list<BigArray<uint32_t>*> train,
                       std::initializer_list<BigArray<uint32_t>*> others);
 

@@ -29,11 +29,12 @@ struct KnownSetting {
 
 std::span<const KnownSetting> known_settings();
 
-// The setting that `key` belongs to: sync.tables for "sync.tables.items". Old names are accepted.
-// Returns nullptr for an unknown key.
+// The setting that `key` belongs to: sync.tables for "sync.tables.items". The former name of a
+// renamed setting is accepted. Returns nullptr for an unknown key.
 const KnownSetting* find_known(std::string_view key);
 
-// One line for each section, with the settings that have an effect in this job and are `shown`.
+// One line for each section, with those `settings` that have an effect in their job and for which
+// `shown` returns true.
 std::string in_force_text(Settings& settings, const std::function<bool(const Setting&)>& shown);
 
 // The text of `hemiola options`: settings with their defaults, units and effects. It lists those of

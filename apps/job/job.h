@@ -26,16 +26,16 @@ class JobText;
 
 struct TrainOptions {
   uint32_t epochs = 0;          // 0: stop early, when the held-out metric no longer improves
-  uint32_t evaluate_every = 1;  // epochs; 0: only the last
-  bool save = true;
-  bool scaling = true;  // adapt batch size and learning rate to the number of workers
+  uint32_t evaluate_every = 1;  // epochs between evaluations; 0: only after the last
+  bool save = true;             // write the trained model to disk
+  bool scaling = true;          // adapt batch size and learning rate to the number of workers
 };
 
 struct Job {
-  EngineSettings engine;  // also lists all settings by key, including those below
+  EngineSettings engine;  // how the nodes cooperate; also has the text of all settings below
   DataOptions data;
   std::string model_name = "mf";
-  std::shared_ptr<const Model> model;
+  std::shared_ptr<const Model> model;  // the kind of model with its settings, not its weights
   TrainOptions train;
   std::string in_force;  // for printing: all settings that have an effect, a line per section
   std::string unusual;   // the same, but only those that the user has changed from the default
@@ -53,13 +53,14 @@ Job without_replicas(const Job& job);
 std::string data_settings(const Job& job);
 
 // Reads or generates the data and sets up the task, which is the model's training code for these
-// data. `cache` supplies the cache options that are not settings of the job; `learnt` is what a
-// resumed run inherits from the earlier one. Throws Error.
+// data. `run` runs functions, possibly in parallel. Parsed data are cached on disk, and `cache`
+// supplies those options of that cache that are not settings of the job. `learnt` is what a resumed
+// run inherits from the earlier one. Throws Error.
 LoadedTask load_task(const Job& job, const Runner& run, CacheOptions cache = {},
                      Learnt learnt = {});
 
 // Declares all settings of a job with this model. They point into `job` and `model`, which must
-// outlive them. REQUIRES: data.kind and data.generator are set.
+// outlive them. REQUIRES: the fields `kind` and `generator` of job.data are set.
 Settings settings_of(Job& job, Model& model);
 
 }  // namespace hemiola

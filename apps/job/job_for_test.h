@@ -1,4 +1,5 @@
-// For tests: makes jobs from key=value, and returns the errors of impossible ones.
+// For tests: makes a training job from settings of the form key=value. error_of() returns the error
+// message if the settings are invalid, and "" otherwise.
 #pragma once
 
 #include <initializer_list>

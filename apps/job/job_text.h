@@ -21,7 +21,7 @@ class JobText {
 
   // "key=value", as on the command line. Throws Error for a text without `=`.
   void set(std::string_view assignment);
-  // An entry with an old name is stored under the current one.
+  // Adds a key and its value. A setting that has been renamed is stored under its current name.
   void add(Entry entry);
 
   // The text of the last setting with this key, or an empty text if there is none.
@@ -33,8 +33,8 @@ class JobText {
   std::vector<Entry> entries_;
 };
 
-// `path` is named in errors ("job.toml:12: ..."), and relative paths to data begin at its folder.
-// Throws Error.
+// Parses the text of a job file. `path` is named in errors ("job.toml:12: ..."), and relative paths
+// to data begin at its folder. Throws Error.
 JobText parse_job(std::string_view text, const std::string& path);
 JobText read_job_file(const std::string& path);
 

@@ -1,4 +1,5 @@
-// Declares the settings of gradient descent in [train] and [model], which most models share.
+// Declares the settings of gradient descent that most models share. They are in the sections
+// [train] and [model] of a job's configuration.
 #pragma once
 
 #include "hemiola/core/text/settings.h"

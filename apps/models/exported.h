@@ -1,4 +1,5 @@
-// Converts a saved table into the form that other programs expect.
+// Converts a saved table (a matrix of a model's parameters) into the form that other programs
+// expect.
 #pragma once
 
 #include "models/linear/softmax.h"
@@ -23,6 +24,7 @@ inline Matrix exported_values(const ModelReader& model, const StoredTable& table
     // The mean label is saved with the model as "mean"; it is 0 if the labels were not centred.
     values.row(bias)[0] += static_cast<float>(fact_or(model, "mean", 0));
   } else {
+    // known() is a text saved with the model, which holds the mean subtracted from each feature.
     const std::vector<float> centre = SoftmaxForm::parse(model.known(), bias).centre;
     for (uint32_t f = 0; f < bias; ++f) {
       for (uint32_t c = 0; c < values.columns; ++c)

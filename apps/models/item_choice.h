@@ -11,12 +11,13 @@
 
 namespace hemiola {
 
-// A user-based nearest-neighbour estimate: the items of another user count with the cube of the
-// cosine similarity between the two users' sets of items. On large data it uses an evenly spaced
-// sample of the users, so that a query takes about a millisecond.
+// A user-based nearest-neighbour estimate: each other user votes for their own items, and the
+// weight of the vote is the cube of the cosine similarity between the two users' sets of items. On
+// large data it uses an evenly spaced sample of the users, so that a query takes about a
+// millisecond.
 class ItemChoice {
  public:
-  // Items are numbered below `items`.
+  // `known` lists the items that each user has chosen. Items are numbered from 0 to `items` - 1.
   ItemChoice(const KnownItems& known, uint32_t items);
 
   // Returns for each item the log probability that `user`, who has chosen the items `taken`,
@@ -26,7 +27,7 @@ class ItemChoice {
  private:
   struct SampledUser {
     uint32_t user;
-    uint32_t begin, end;  // in items_
+    uint32_t begin, end;  // the range of items_ that holds this user's items
   };
   std::vector<SampledUser> users_;
   std::vector<uint32_t> items_;

@@ -16,8 +16,8 @@ struct UserItem {
 // A radix sort with the result of std::sort, but several times as fast.
 void sort_pairs(std::vector<UserItem>& pairs);
 
-// An index into the text that Task::known() writes, which has a line "USER: ITEM ITEM ..." for each
-// user, in any order.
+// An index into the text in which they are saved (Task::known() writes it). The text has a line
+// "USER: ITEM ITEM ..." for each user, in any order.
 class KnownItems {
  public:
   // Formats one user's line of that text.
@@ -46,6 +46,7 @@ class KnownItems {
  private:
   static constexpr size_t kNone = SIZE_MAX;
 
+  // Calls use(item) for each item up to the end of the line, and returns the start of the next.
   template <class Use>
   const char* for_items(const char* line, Use use) const;
 

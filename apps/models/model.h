@@ -1,5 +1,6 @@
-// A Model connects one value of `model.kind` with the rest of the program. It declares the model's
-// settings, loads the data and makes a Task of them (task.h), and predicts with a saved model.
+// A Model connects one value of `model.kind` (the setting that selects a built-in model) with the
+// rest of the `hemiola` command. It declares the model's settings, loads the data and makes a Task
+// of them (the object that trains and evaluates, task.h), and predicts with a saved model.
 //
 // For training, the calls are declare(), then complete() and check() once the user's values are
 // set, then load(). For predictions they are declare(), and then predictor() or score() with the
@@ -30,10 +31,10 @@ namespace hemiola {
 
 // What a resumed run inherits from the earlier one. It is empty for a new run.
 struct Learnt {
-  // For each table, the names of its rows. Rows that no longer occur in the data stay in the model
-  // (keep_names.h).
+  // For each table (matrix of parameters), the names of its rows. Rows that no longer occur in the
+  // data stay in the model (keep_names.h).
   std::vector<Dictionary> names;
-  std::map<std::string, double> facts;  // Task::facts() of the earlier run
+  std::map<std::string, double> facts;  // named numbers saved with that run's model
   std::string model;                    // the folder of that run's model, which may not exist
   // That run's settings, including the values that it chose for "auto".
   std::map<std::string, std::string> settings = {};
@@ -64,7 +65,8 @@ struct LoadedTask {
   uint64_t digest = 0;          // a hash of all examples, to compare the data of nodes
   // Called after each block (unit of work) of examples, to release cached pages; may be empty.
   std::function<void(uint64_t examples)> was_read;
-  std::map<std::string, double> facts = {};  // saved in addition to Task::facts()
+  // Named numbers that are saved with the model, in addition to those of Task::facts().
+  std::map<std::string, double> facts = {};
   // Whether the metrics include `to_gain`, the fraction by which the objective can still fall. The
   // run ends when it is almost 0.
   bool solves = false;
@@ -109,7 +111,7 @@ class Model {
   virtual uint32_t usual_evaluate_every() const { return 1; }
   // Whether its rows hold counts, so that no update may be rounded or lost.
   virtual bool is_exact() const { return false; }
-  // Whether the mean of several replicas is a sensible model.
+  // Whether the mean of several separately trained copies is a sensible model.
   virtual bool can_average() const { return true; }
   // Whether each step changes all parameters, and not only a few rows.
   virtual bool is_dense() const { return false; }
@@ -139,6 +141,6 @@ class Model {
                            const ScoreRequest& wanted) const;
 };
 
-RowNames names_of(const Dictionary& names);  // `names` must outlive it
+RowNames names_of(const Dictionary& names);  // `names` must outlive the returned value
 
 }  // namespace hemiola

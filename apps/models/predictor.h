@@ -22,7 +22,7 @@ namespace hemiola {
 
 struct PredictOptions {
   std::string folder;  // of a run, or of its model
-  std::string table;   // for `near` and `analogy`; empty: the first table
+  std::string table;   // for `near` and `analogy`; empty: the model's first parameter table
 
   // The query. The value "-" stands for a value that is read from the input, which has one query
   // per line. If several options are "-", a line has their values in this order, separated by tabs.
@@ -40,7 +40,7 @@ struct PredictOptions {
   bool only_new = false;
   std::string facts;
 
-  uint32_t top = 10;
+  uint32_t top = 10;  // the largest number of answers to a query
   bool json = false;
 };
 
@@ -58,8 +58,9 @@ class Predictor {
   // The name of its scores in the output: "cosine", "score" or "rating".
   virtual const char* score_name() const = 0;
 
-  // Returns at most `top` answers, the best first. `parts` are the values of the query, in the
-  // order of PredictOptions. Throws Error, for example for an unknown name.
+  // Returns at most `top` answers, the best first. `parts` are the values of the query, such as a
+  // user and an item, in the order of the fields of PredictOptions. Throws Error, for example for
+  // an unknown name.
   virtual std::vector<Answer> answer(std::span<const std::string> parts, uint32_t top) = 0;
 };
 
@@ -69,7 +70,8 @@ void check(const PredictOptions& options);
 // Throws Error for a query that this model does not support.
 std::unique_ptr<Predictor> predictor_for(const PredictOptions& options, const ModelReader& model);
 
-// Scores the file `wanted.path`. Throws Error if the model cannot, or the file cannot be read.
+// Writes a prediction for each example in the file `wanted.path`, and returns a summary. Throws
+// Error if the model cannot, or the file cannot be read.
 ScoredFile score_file(const ModelReader& model, const ScoreRequest& wanted);
 
 // The score that excludes a row from the answers.
@@ -81,7 +83,8 @@ inline constexpr float kLeftOut = -std::numeric_limits<float>::infinity();
 std::vector<Answer> best_rows(std::span<const float> scores, uint32_t first, uint32_t top,
                               const RowLabels& labels, std::span<const float> shown = {});
 
-// A number that Task::facts() saved with the model. fact() throws Error if it is missing.
+// These return a named number that training has saved with the model, such as the mean rating.
+// fact() throws Error if it is missing.
 double fact(const ModelReader& model, const std::string& name);
 double fact_or(const ModelReader& model, const std::string& name, double otherwise);
 

@@ -1,5 +1,5 @@
-// Translates between the rows of a table in a saved model and the labels by which users refer to
-// them, which are names or numbers.
+// Translates between the rows of a parameter table in a saved model and the labels by which users
+// refer to them, which are names or numbers.
 #pragma once
 
 #include <cstdint>
@@ -26,8 +26,8 @@ class RowLabels {
   // The row with this label, or Dictionary::kNone.
   uint32_t row_of(std::string_view label) const;
 
-  // The row of a label, or of an id that only one row has. If there is no such row, it throws an
-  // Error that suggests similar names.
+  // Like row_of(), but also accepts a bare id, such as "17" for "user 17", if only one row has it.
+  // If there is no such row, it throws an Error that suggests similar names.
   uint32_t find(std::string_view label) const;
 
   // The rows of the same kind as this one: users, items, or all.
@@ -42,8 +42,9 @@ class RowLabels {
  private:
   const std::string table_;
   uint32_t rows_;
-  uint32_t users_ = 0;                   // 0: there are no users and items
-  std::optional<uint32_t> first_index_;  // of features
+  // The first rows are users; 0: not a table of users and items.
+  uint32_t users_ = 0;
+  std::optional<uint32_t> first_index_;  // in a table of features: the file's index for row 0
   Dictionary names_;
 };
 

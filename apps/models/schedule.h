@@ -27,8 +27,8 @@ struct RateSchedule {
   // Throws Error if the schedule needs to know the epochs and they are 0.
   void set_epochs(uint32_t of_the_run);
 
-  // The factor on the learning rate for a step that ends when the share `done` of `epoch` (from 0)
-  // is complete. Within an epoch it changes only during the warm-up.
+  // The factor on the learning rate for a step. `epoch` counts from 0, and `done` is the fraction
+  // of it that is complete after the step. Within an epoch it changes only during the warm-up.
   float at(uint32_t epoch, double done) const;
 
   // Whether there is a warm-up. The blocks (parts of the data) of an epoch must then be assigned to

@@ -11,10 +11,11 @@ class ScoreHistogram {
  public:
   static constexpr size_t kBins = 4096;
   static constexpr size_t kSums = 2 * kBins;
-  // Bins are narrow near 0 and wider outwards. Scores beyond +-kReach are in the last ones.
+  // Bins are narrow near 0 and wider outwards. Scores beyond +-kReach go to the outermost bins.
   static constexpr double kReach = 16;
 
-  // REQUIRES: sums.size() == kSums.
+  // Counts a score in `sums`, which holds the histograms of both classes. REQUIRES: sums.size() ==
+  // kSums.
   static void add(std::span<double> sums, double score, bool positive);
 
   // Returns a negative number if one of the classes is missing.

@@ -22,10 +22,11 @@ namespace hemiola {
 struct ScoreRequest {
   std::string path;  // of the file with the examples
   bool json = false;
-  Runner run = in_order;
+  Runner run = in_order;  // runs tasks; by default one after the other in the calling thread
   // Receives the output in whole lines, one for each example, in order.
   std::function<void(std::string_view)> write;
-  // For knowledge graphs: files of further true triples, which filtered ranks leave out.
+  // For knowledge graphs: files of further true triples, which are left out when the true answer is
+  // ranked ("filtered" ranks).
   std::vector<std::string> known_facts = {};
 };
 
@@ -34,7 +35,7 @@ struct ScoredFile {
   std::string examples;         // what the examples are called, such as "ratings"
   std::vector<Metric> quality;  // empty: the file has no labels
   uint64_t measured = 0;        // the number of examples that `quality` covers
-  uint64_t unscored = 0;        // examples with an unknown id: they get the baseline, or nan
+  uint64_t unscored = 0;        // examples with an unknown id; they get a default score or nan
   std::string why;              // the reason for the first: "no user 17 in the training data"
   uint64_t unlabelled = 0;      // examples whose label the model does not have
   std::string label;            // the first such label, if it is known
@@ -42,8 +43,8 @@ struct ScoredFile {
 };
 
 // Returns a request that also writes an empty line for each skipped line of the file, so that
-// output and input stay aligned. JSON output gets no empty lines. `gaps` must outlive the result,
-// and may still grow beyond the position that has been written.
+// output and input stay aligned. JSON output gets no empty lines. `gaps` lists the skipped lines
+// and must outlive the result. Lines that the output has not reached yet may be added to it later.
 ScoreRequest with_gaps(const ScoreRequest& wanted, const Gaps& gaps);
 
 // Formats lines of output, as tab-separated numbers or as JSON objects.
@@ -62,6 +63,7 @@ class ScoreLines {
 
  private:
   void add_from(size_t column, std::string& to, std::initializer_list<float> scores) const;
+  // Appends what precedes the value of a column: a separator, and in JSON the column's name.
   void begin(size_t column, std::string& to) const;
 
   std::vector<std::string> columns_;
@@ -74,7 +76,7 @@ using ScorePart =
     std::function<void(size_t begin, size_t end, std::string& lines, std::span<double> measured)>;
 
 // Writes the lines of `count` examples, in parts of `in_part` examples that are scored in parallel.
-// Returns the `sums` statistics, added up over all parts.
+// `sums` is the number of statistics that `score` computes. Returns their totals over all parts.
 std::vector<double> write_scores(size_t count, size_t in_part, size_t sums,
                                  const ScoreRequest& wanted, const ScorePart& score);
 

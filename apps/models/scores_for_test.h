@@ -14,7 +14,7 @@ namespace hemiola {
 // Derived classes save the model in `folder_`.
 class ScoresTest : public testing::Test {
  protected:
-  // Scores a file with this content. `written_` has the lines.
+  // Scores a file with this content. Afterwards `written_` holds the output.
   ScoredFile score(const std::string& content, bool json = false) {
     return score_at(folder_.write("new.txt", content), json);
   }

@@ -35,8 +35,8 @@ class ShuffledOrder {
   }
 
  private:
-  uint64_t n_, low_, high_;
-  std::array<uint64_t, 6> keys_;
+  uint64_t n_, low_, high_;       // an index has two digits, with the bases low_ and high_
+  std::array<uint64_t, 6> keys_;  // one for each round of the network
 };
 
 }  // namespace hemiola

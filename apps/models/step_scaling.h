@@ -17,9 +17,10 @@ namespace hemiola {
 struct Parallelism {
   uint32_t workers = 1;   // on all nodes; 1 also for the threads of one process
   bool averages = false;  // each worker has a replica, and their mean is the model
-  // `merge` and outer(H) are variants of local SGD. Under `rotate`, groups of rows move from node
-  // to node, as in DSGD.
-  bool merges = false;  // the scheme `merge`, in which AdaGrad takes the steps of one process
+  // A *scheme* is the way in which workers synchronise. `merge` and outer(H), which averages every
+  // H steps, are variants of local SGD. Under `rotate`, groups of rows move from node to node, as
+  // in DSGD.
+  bool merges = false;  // `merge`, under which AdaGrad's steps are as long as in one process
   bool outer = false;   // outer(H): an outer optimiser extrapolates the change of the mean
   uint32_t rotating_nodes = 1;  // under the scheme `rotate`: the number of nodes
   bool scales = true;           // train.scaling; if false, the settings are used as they are
@@ -33,7 +34,7 @@ struct StepScaling {
 
 // The factor on AdaGrad's initial sum of squared gradients. Averaging n replicas divides each one's
 // additions to these sums by n, so the initial sum is divided by n as well. Beyond 4 workers the
-// factor grows again, so that no first step is more than 4 times that of one process.
+// factor is n / 16, but at most 1, so that no first step is more than 4 times that of one process.
 float first_squares(const Parallelism& parallelism);
 
 // For dense models, which change all parameters by the mean gradient of a batch. `adaptive` says
@@ -46,8 +47,8 @@ StepScaling step_scaling_for_rows(const Parallelism& parallelism, uint32_t batch
                                   uint64_t examples);
 
 // For the scheme `merge`. Converts the number of uses of each row in an epoch into the number of
-// times that nodes merge it: once for `once` uses, twice for four times as many. For a given amount
-// of traffic, this square-root rule keeps the rows freshest.
+// times that nodes merge it: sqrt(uses / once). For a given amount of traffic, this square-root
+// rule keeps the rows freshest.
 std::vector<float> merges_for(std::vector<float> uses, float once);
 
 // The sentence that apply_step_scaling() returns. `set` is the batch size before scaling.

@@ -15,8 +15,11 @@
 
 namespace hemiola {
 
+// One worker's access to the model's rows (core/parameters.h describes the methods). Only the first
+// table is synchronised.
 class SummedParameters : public Parameters {
  public:
+  // What all workers share.
   struct Common {
     LocalTables& tables;
     std::barrier<> barrier;
@@ -77,6 +80,7 @@ class SummedParameters : public Parameters {
   Common& common_;
   LocalTables mine_;
   size_t floats_;
+  // The rows as of the last step(), and this worker's changes to them.
   std::vector<float> base_, delta_;
 };
 

@@ -1,10 +1,11 @@
-// A Task is one model together with its training data, in the form that the trainer can run.
+// A Task is one model together with its training data, in the form that the trainer (the generic
+// training loop) can run.
 //
 // The trainer knows no model, and a model knows nothing of nodes, synchronisation or recovery. The
 // task declares its tables and divides its data into *blocks*, the units of work that workers are
 // assigned. A *table* is a matrix of parameters whose rows the engine shares between the nodes. The
 // trainer then calls train() for each block that is assigned to a worker, and evaluate() for each
-// part of an evaluation:
+// part (unit of work) of an evaluation:
 //
 //   for each epoch:
 //     for each block of plan():     train(work, params)
@@ -51,11 +52,11 @@ class Task {
   virtual std::vector<TableSpec> tables() const = 0;
 
   // A *scheme* is the way in which workers synchronise the model. Under the scheme `rotate`,
-  // partitions (groups of rows) move to the node that needs them next, and this says how the task's
-  // only table is partitioned. There are several kinds of partitions, such as users and items, and
-  // a block needs one partition of each kind. The task then sees one table for each kind, in which
-  // a whole partition is one row. Partitions of the first kind seldom move between nodes. Empty
-  // under other schemes.
+  // partitions (groups of rows) move to the node that needs them next. This method says how the
+  // task's only table is partitioned. There are several kinds of partitions, such as users and
+  // items, and a block needs one partition of each kind. The task then sees one table for each
+  // kind, in which a whole partition is one row. Partitions of the first kind seldom move between
+  // nodes. Empty under other schemes.
   virtual std::vector<RowPartitions> partitions() const { return {}; }
 
   // For each table, what its rows stand for, such as users followed by items. A resumed run needs
@@ -72,7 +73,7 @@ class Task {
   // as large as the data, so `write` may be called many times.
   virtual void known(const std::function<void(std::string_view)>&) const {}
 
-  // The distributions from which train() draws keys with Parameters::sample.
+  // The distributions from which train() draws keys (row numbers) with Parameters::sample.
   virtual std::vector<SamplerSpec> samplers() const { return {}; }
 
   // Whether the task uses Work::next, the block that its worker will train on next. If so, each
@@ -84,12 +85,13 @@ class Task {
   virtual BlockPlan plan(uint32_t workers) const = 0;
 
   // Trains on one block: reads rows, changes them in place, and calls params.step() after each
-  // batch.
+  // batch. `work` names the block, and `params` gives access to the tables.
   virtual LossSum train(const Work& work, Parameters& params) const = 0;
 
-  // A hook does maintenance on the tables while nobody trains (core/work.h). Hooks run only under
-  // schemes with shared tables, not under those that average replicas. run_hook() must not call
-  // params.step().
+  // A hook does maintenance on the tables while nobody trains (core/work.h). It runs in
+  // hook_rounds() rounds, in each of which every worker calls run_hook(). Hooks run only under
+  // schemes with shared tables, not under those that average separate copies of the model.
+  // run_hook() must not call params.step().
   virtual uint32_t hook_rounds(Hook::When) const { return 0; }
   virtual void run_hook(const Hook&, Parameters&) const {}
 
@@ -114,7 +116,7 @@ class Task {
   virtual std::vector<Metric> metrics(std::span<const double> sums) const = 0;
 
  protected:
-  std::string pace_;
+  std::string pace_;  // see step_scaling_note()
 };
 
 }  // namespace hemiola

@@ -1,5 +1,6 @@
-// Predictions and recommendations from a saved `mf` or `ranking` model. Its table "factors" has a
-// row for each user, then one for each item, and a score is computed from two rows.
+// Predictions and recommendations from a saved `mf` (matrix factorisation of ratings) or `ranking`
+// model. Its table "factors" has a row for each user, then one for each item, and a score is
+// computed from two rows.
 //
 // A user or an item that the training data did not have gets the baseline prediction. For ratings
 // that is the mean rating plus the bias of whichever of the two is known. For clicks (implicit
@@ -20,7 +21,7 @@
 
 namespace hemiola {
 
-// The names of the saved numbers (Task::facts()) that give the range of its training ratings.
+// The names under which the range of the training ratings is saved with the model.
 inline constexpr const char* kLowestRating = "lowest_rating";
 inline constexpr const char* kHighestRating = "highest_rating";
 
@@ -29,8 +30,8 @@ uint32_t users_of(const ModelReader& model);
 KnownItems known_items_of(const ModelReader& model);
 
 // The (user, item) pairs of an earlier model's training data, renumbered with the ids of `ratings`.
-// They are kept because the new data may no longer contain them. Empty if the folder has no such
-// model.
+// They are kept because the new data may no longer contain them. Empty if the folder `model` has no
+// such model.
 std::vector<UserItem> known_to(const std::string& model, const RatingsSplit& ratings);
 
 // Restricts the items that are recommended. Names that the model does not know are ignored.
@@ -41,10 +42,9 @@ struct ItemFilter {
 
 class UserItems : public Predictor {
  public:
-  // How a model of ratings computes them: rating = mean + unit * (the product of two rows + their
-  // biases, which are their last values). A rating does not say whether a user would choose the
-  // item at all, so recommendations are ordered by both the rating and that probability
-  // (item_choice.h).
+  // How a model predicts a rating: rating = mean + unit * (the product of two rows + their biases,
+  // which are their last values). A rating does not say whether a user would choose the item at
+  // all, so recommendations are ordered by both the rating and that probability (item_choice.h).
   struct Stars {
     double mean = 0, unit = 1;
     bool biases = false;
@@ -61,10 +61,11 @@ class UserItems : public Predictor {
   explicit UserItems(const ModelReader& model, std::optional<Stars> stars = {});
 
   const char* score_name() const override { return stars_ ? "rating" : "score"; }
-  // For a user, returns the best items. It leaves out those that the user has already rated or
-  // clicked, and also the item with the user's own name, since items may be users too, such as
-  // friends. For a user and an item, returns their score. An unknown name is an error here, because
-  // a person who asks a single question has probably mistyped.
+  // `parts` is a user's name, optionally followed by an item's name. For a user, returns the `top`
+  // best items. It leaves out those that the user has already rated or clicked, and also the item
+  // with the user's own name, since items may be users too, such as friends. For a user and an
+  // item, returns their score. An unknown name is an error here, because a person who asks a single
+  // question has probably mistyped.
   std::vector<Answer> answer(std::span<const std::string> parts, uint32_t top) override;
 
   // Returns the best items of each user, several times faster than one query after another. An
@@ -93,17 +94,23 @@ class UserItems : public Predictor {
   bool knows_item(uint32_t item) const {
     return !known_.available() || known_.has_item(item) || item >= kept_items_;
   }
+  // Translates a file's ids to the model's, and counts lines with unknown names in `scored`.
   Ratings read(RatingsSplit file, ScoredFile& scored) const;
+  // These two return the id for a name, or Dictionary::kNone if nothing was learnt about it.
   uint32_t user(const std::string& name) const;
   uint32_t item(const std::string& name) const;
+  // Suggests a similar name, for the error message about an unknown one.
   std::string near(const std::string& kind, const std::string& name) const;
-  uint32_t known_user(const std::string& name) const;  // throws Error
+  uint32_t known_user(const std::string& name) const;  // like user(), but throws Error if unknown
+  // Computes the dot products of each user's row with the rows of all items.
   void products(std::span<float* const> users, std::span<float> out) const;
+  // The `top` best items for the user `name`, given its dot products in `scores`.
   std::vector<Answer> best(const std::string& name, std::span<float> scores, uint32_t top,
                            std::span<const uint32_t> left_out);
   std::vector<uint32_t> items_left_out(const ItemFilter& filter) const;
+  // Whether the user and the item with this name are the same person.
   bool is_same(const std::string& name);
-  bool users_are_items() const;
+  bool users_are_items() const;  // guesses whether users and items share their numeric ids
   size_t factors() const { return rows_.columns - (stars_ && stars_->biases); }
   float score_of(uint32_t user, uint32_t item) const;
   float rating_of(uint32_t user, uint32_t item, float product) const;
@@ -113,7 +120,7 @@ class UserItems : public Predictor {
   const Matrix rows_;
   const KnownItems known_;
   const uint32_t users_;
-  // The first user and item that occur only in the data of an earlier run.
+  // Users and items from these ids on occur only in the data of an earlier run.
   uint32_t kept_users_, kept_items_;
   std::vector<uint32_t> unknown_items_;
   std::optional<ItemChoice> item_choice_;  // made on first use, as is the next field

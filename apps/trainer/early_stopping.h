@@ -18,12 +18,13 @@ struct EarlyStopping {
 // The metric by which models are compared. It is the first metric of the validation data, or the
 // first of all metrics if there are no validation data. REQUIRES: `metrics` is not empty.
 const Metric& deciding(const std::vector<Metric>& metrics);
-// How far a model is from a perfect one.
+// The metric as a distance from a perfect model, so that lower is always better.
 double error_of(const Metric& metric);
 
 // A task with a unique optimum, such as the Lasso, has the metric `to_gain`, which is the fraction
-// by which its objective can still fall. Its last epoch is the best, and the run ends when that
-// metric is almost 0. Returns whether the epoch has that metric and it is not yet that small.
+// by which its objective can still fall. For such a task the last epoch is the best, and the run
+// ends when that metric is almost 0. Returns whether the epoch has that metric and it is not yet
+// that small.
 bool is_unsolved(const EpochRecord& epoch);
 
 EarlyStopping early_stopping_of(std::span<const EpochRecord> epochs);

@@ -9,9 +9,10 @@
 
 namespace hemiola {
 
-// Throws Error, with one sentence that names the setting, if the checkpoint is of another model or
-// has other settings that decide what is learnt. The numbers of nodes, workers and epochs may
-// differ, and so may the settings of [sync]. A saved model only has to be of the same kind.
+// Throws Error, with one sentence that names the setting, if the checkpoint that `manifest`
+// describes is of a different model or differs in a setting that decides what is learnt. The
+// numbers of nodes, workers and epochs may differ, and so may the settings of [sync], which say how
+// workers synchronise. A saved model only has to be of the same kind.
 void require_fits(const Manifest& manifest, const Job& job);
 
 // Decides whether a resumed run continues or starts its epochs again, for the callback
@@ -21,8 +22,8 @@ void require_fits(const Manifest& manifest, const Job& job);
 ResumeChoice choose_how_to_resume(const Manifest& checkpoint, bool other_data, const Job& job,
                                   const LoadedTask& loaded, const TrainingPlan& plan);
 
-// The names of rows, the saved numbers (Task::facts()) and the settings in a checkpoint; nothing if
-// the path is empty.
+// The names of rows, the named numbers that the model saved about its data (Task::facts()) and the
+// settings in a checkpoint; nothing if the path is empty.
 Learnt learnt_before(const std::string& checkpoint);
 
 }  // namespace hemiola

@@ -25,7 +25,8 @@ struct TrainingPlan {
 };
 TrainingPlan training_plan(const Job& job, const LoadedTask& loaded);
 
-// Adds what the engine must know of the job to `config`, which says where output goes.
+// Returns `config` with the job's settings for the engine added. The caller uses the argument to
+// say where output goes.
 Config config_for(const Job& job, Config config = {});
 
 // Details that the trainer needs only for its messages to the user.
@@ -36,15 +37,17 @@ struct TrainerNotes {
   std::string why_tables = {};  // empty unless the model was too large for replicas
 };
 
-// The work of one worker. `job` and `loaded` must live until the run has ended.
+// The work of one worker. `loaded` is the Task with its data in memory. `job` and `loaded` must
+// live until the run has ended.
 void train(Run& run, const Job& job, const LoadedTask& loaded, const TrainerNotes& notes = {});
 
-// Reads the job's data, or fetches them from another node, and trains on them.
+// Returns the code that each node runs. It reads the job's data, or fetches them from another node,
+// and trains on them.
 Program training_program(const Job& job);
 
-// Describes the data that the metrics were computed on, like LoadedTask::evaluated_on, for the case
-// that the metrics were also used to choose something. `chosen` says what, such as "the best
-// epoch". The user's test data are then no longer held out, and the text says so.
+// Returns a text for the user that names the data on which the metrics were computed. It replaces
+// LoadedTask::evaluated_on when the metrics were also used to choose something, such as "the best
+// epoch" (`chosen`). The user's test data are then no longer held out, and the text says so.
 std::string evaluated_and_chosen_on(const Job& job, const LoadedTask& loaded,
                                     const std::string& chosen);
 

@@ -14,16 +14,18 @@
 namespace hemiola {
 
 struct TrialRun {
-  std::vector<EpochRecord> epochs;    // those that are complete
-  std::optional<EpochRecord> result;  // of the evaluated epochs, the one that `train` would keep
-  std::string failed;                 // why training failed; empty if it did not
+  std::vector<EpochRecord> epochs;  // the times and metrics of each complete epoch
+  // The evaluated epoch whose model `hemiola train` would keep.
+  std::optional<EpochRecord> result;
+  std::string failed;  // why training failed; empty if it did not
 };
 
 // A callback that receives the epochs so far. It is called after each epoch and several times a
 // second. The trial ends when it returns false.
 using ShouldContinue = std::function<bool(std::span<const EpochRecord>)>;
 
-// `events` gets only Progress events. REQUIRES: the job has one node.
+// `loaded` holds the job's data and its model's training code. `events` gets only Progress events.
+// REQUIRES: the job has one node.
 TrialRun run_trial(const Job& job, const LoadedTask& loaded, const ShouldContinue& should_continue,
                    EventStream& events);
 

@@ -19,7 +19,8 @@ namespace hemiola {
 // Every coordinate is between 0 and 1.
 using Point = std::vector<double>;
 
-// Worse than any real value. A caller ends the search early by returning only this.
+// Worse than any real value. To end the search early, the function being minimised returns this
+// from then on.
 inline constexpr double kNoValue = std::numeric_limits<double>::infinity();
 
 // Whether `value` is lower by at least 0.05 %. Smaller differences are treated as noise.

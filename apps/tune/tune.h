@@ -19,11 +19,12 @@ namespace hemiola {
 struct Tuned {
   struct Trial {
     std::vector<std::string> settings;  // in addition to the job's: "train.learning_rate=0.12"
-    Metric quality;                     // has no name if training failed
+    // the metric on held-out data; its name is empty if training failed
+    Metric quality;
   };
   Trial first, best;  // the first one has the job's own settings
   uint32_t trials = 0;
-  uint32_t epochs = 0;       // limit per trial, if time was short; 0: no limit
+  uint32_t epochs = 0;       // the limit per trial, set to fit the time budget; 0: no limit
   std::string evaluated_on;  // "9966 held-out ratings"
 };
 
@@ -31,8 +32,9 @@ struct Tuned {
 using TimePassed = std::function<double()>;
 
 // Searches the settings that the user has not set. Trials run in this process, whatever the job
-// says about nodes. They write no files. Each emits TrialFinished, and each new best result prints
-// a line. Throws Error if there is nothing to search, no held-out data, or no result.
+// says about nodes. They write no files. Each emits a TrialFinished event to `events`, and each new
+// best result prints a line. Throws Error if there is nothing to search, no held-out data, or no
+// trial that succeeded.
 Tuned tune(const JobText& text, const TimePassed& passed, EventStream& events);
 
 // The same job with the best settings.

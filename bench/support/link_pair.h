@@ -1,4 +1,5 @@
-// Two processes that are connected by a bare socket, as the reference, or that are two nodes.
+// For network benchmarks: runs two processes that talk to each other, either as two Hemiola nodes,
+// or over a bare socket as the baseline for comparison.
 #pragma once
 
 #include <fcntl.h>
@@ -28,8 +29,9 @@ inline double seconds_now() {
   return duration<double>(steady_clock::now().time_since_epoch()).count();
 }
 
-// Where the two processes run. If the system chooses, they are together or apart by chance, and
-// waking an idle core costs several times what the transport does.
+// Whether the two processes share one core or have one each. They are pinned because waking an idle
+// core costs several times what the transport does, so the system's choice would dominate the
+// result.
 enum class Cores { one, two };
 
 inline void pin(Cores cores, uint32_t process) {
@@ -87,6 +89,7 @@ class BareSocket {
   net::Fd epoll_;
 };
 
+// Creates the two ends of a connection `over` Unix sockets or TCP.
 inline void connected_pair(Over over, int (&ends)[2]) {
   if (over == Over::unix_sockets) {
     HEMIOLA_CHECK(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends) == 0);
@@ -127,7 +130,8 @@ inline void bare_pair(Over over, Cores cores, const std::function<void(BareSocke
   ::waitpid(child, nullptr, 0);
 }
 
-// Runs node 0 here, with `near` as its worker, and node 1 in a child process, with `far`.
+// Runs node 0 here, with `near` as its worker, and node 1 in a child process, with `far`. A
+// WorkerPort is a worker's interface to its node. The nodes run the minimal protocols of net/toy.h.
 inline void node_pair(Over over, Cores cores, net::TlsSettings::Use tls,
                       const std::function<void(WorkerPort&)>& near,
                       const std::function<void(WorkerPort&)>& far) {

@@ -8,7 +8,8 @@
 
 namespace hemiola::bench {
 
-// RESULT name value unit budget; budget is "<=1.3", ">=0.7", or "-" for none.
+// Prints "RESULT name value unit budget". The budget is the bound that the value should meet, such
+// as "<=1.3", ">=0.7", or "-" for none.
 inline void result(const std::string& name, double value, const char* unit,
                    const char* budget = "-") {
   std::printf("RESULT %s %.4g %s %s\n", name.c_str(), value, unit, budget);

@@ -29,6 +29,7 @@ inline void start(char** first, const std::function<void(hemiola::Run&)>& work) 
   simulated ? hemiola::simulate(config, work) : hemiola::run(config, work);
 }
 
+// Prints the error, and returns the exit code for it.
 inline int complain(const std::exception& error) {
   std::fprintf(stderr, "%s\n", error.what());
   return hemiola::exit_code(hemiola::code_of(error));
@@ -46,12 +47,13 @@ inline float dot(std::span<const float> x, std::span<const float> y) {
   return sum;
 }
 
-// The part of a column that a block has.
+// The entries of a column of the ratings for a block, which is a range of examples that a worker
+// was assigned.
 inline std::span<const uint32_t> part(const std::vector<uint32_t>& all, hemiola::Examples block) {
   return {&all[block[0]], block.size()};
 }
 
-// Lines "user item stars" with numbers as ids. Every tenth is held out.
+// Lines "user item stars" with numbers as ids. Every tenth line goes to the test set.
 struct Data {
   struct Ratings {
     std::vector<uint32_t> user, item, stars;

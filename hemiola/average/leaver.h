@@ -19,13 +19,14 @@ class AverageLeaver : public StateMachine {
         streams_(replicas.place().parties(), 0, Kind::average_acked),
         mean_(replicas) {}
 
-  // Emits StateReady when this node has the mean, which tells the cluster state machine that its
-  // part is done. It must keep running until all nodes have it, because they may need
-  // retransmissions.
+  // Emits StateReady when this node has the mean, which tells the protocol that manages the set of
+  // nodes that the replicas are handed over. This object must keep running until all nodes have the
+  // mean, because they may need retransmissions.
   void on(Event& event, Instant now, Outbox& out) override;
 
  private:
   const NodeId self_;
+  // Delivers messages reliably and in order.
   Streams streams_;
   MeanAtStart mean_;
 };

@@ -55,8 +55,10 @@ class AverageStateMachine : public StateMachine {
   const Strategy& strategy() const { return *strategy_; }
 
  private:
+  // A worker that waits this long causes a warning. kWarningTag identifies the timer for that.
   static constexpr Duration kLongWait = seconds(10);
   static constexpr uint64_t kWarningTag = 0;
+  // Distinguishes the messages of mean_ from those of other all-reduce operations.
   static constexpr uint32_t kMeanLane = 1;
 
   void handle(Event& event, Instant now, Outbox& out);
@@ -65,17 +67,22 @@ class AverageStateMachine : public StateMachine {
   void on_idle(const Envelope& message);
   void announce_idle(Outbox& out);
   void end_pass(Outbox& out);
+  // Reports that the workers may start, or first begins the mean that follows a membership change.
   void get_ready(Outbox& out);
   void end_of_mean_at_start(Outbox& out);
+  // Begins the exact mean once all workers of this node have asked for it.
   void try_mean(Outbox& out);
+  // These complete the workers' MeanCalls: after mean_, or after Strategy::merge_all().
   void end_mean(Outbox& out);
   void end_merge(Outbox& out);
   void warn_of_long_waits(Instant now, Outbox& out);
 
   ReplicaSet& replicas_;
+  // The workers of the job, as the strategy sees them.
   ReplicaGroup replica_group_;
   Streams streams_;
   std::unique_ptr<Strategy> strategy_;
+  // The all-reduce that computes the exact mean.
   Reduction mean_;
   std::optional<MeanAtStart> at_start_;  // only after a membership change
   std::vector<float> sum_;               // the buffer of mean_
@@ -83,6 +90,7 @@ class AverageStateMachine : public StateMachine {
   std::map<uint32_t, std::set<WorkerId>> idle_workers_;  // the workers known to be idle, by pass
   bool warning_timer_set_ = false;
   bool merging_all_ = false;  // Strategy::merge_all() has begun a round
+  // Whether the workers may start.
   bool ready_ = false;
 };
 

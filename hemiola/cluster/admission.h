@@ -10,15 +10,15 @@
 
 namespace hemiola {
 
-// Returns why the leader (the node that coordinates the job), whose options are `here`, refuses the
-// request that arrived from node `from`, or nullopt if the node may join. `joined` holds the
-// requests accepted so far. A rank (the number of a node) that another process has claimed is
-// refused, but the same process may repeat its request.
+// Returns why the request `join` from node `from` is refused, or nullopt if the node may join. The
+// leader, which is the node that coordinates the job, calls this with its own options as `here`.
+// `joined` holds the requests accepted so far. A rank (the number of a node) that another process
+// has claimed is refused, but the same process may repeat its request.
 std::optional<std::string> refusal(const ClusterOptions& here, NodeId from, const Join& join,
                                    const std::map<NodeId, Join>& joined);
 
-// The first difference between two summaries of "key = value" lines, as a clause: "dim = 16 there
-// and dim = 32 here". Empty if there is none.
+// Compares the settings of two nodes, given as lines "key = value", and describes the first
+// difference: "dim = 16 there and dim = 32 here". Empty if there is none.
 std::string difference(const std::string& there, const std::string& here);
 
 }  // namespace hemiola

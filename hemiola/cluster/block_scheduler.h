@@ -5,11 +5,11 @@
 // slow workers do fewer blocks. Which block it gets depends on the plan. If the blocks form a grid
 // and share parameters, as in matrix factorisation, grid.h chooses; only then may a worker stay
 // idle while blocks are left. If the blocks should stay on their nodes (BlockPlan::stays), block b
-// belongs to node b mod N, and a node that has finished its own takes from the end of another
-// node's. Otherwise the worker gets the next block in the order of the pass.
+// belongs to node b mod N of the N nodes, and a node that has finished its own blocks takes the
+// last ones of another node. Otherwise the worker gets the next block in the order of the pass.
 //
-// With fixed assignment (fixed_share), block b belongs to worker b mod P, which makes runs
-// reproducible. Only the order of a worker's blocks depends on the seed.
+// With fixed assignment (fixed_share), block b belongs to worker b mod P of the P workers, which
+// makes runs reproducible. Only the order of a worker's blocks depends on the seed.
 //
 // Invariant: each pass assigns each block exactly once, except for the blocks that were finished
 // before the set of nodes (the membership) last changed.
@@ -43,8 +43,8 @@ std::vector<uint32_t> fixed_share(uint32_t blocks, uint64_t seed, uint32_t pass,
 
 class BlockScheduler {
  public:
-  // The workers of a node have consecutive numbers. `progress_log` says what was finished when work
-  // began under this membership.
+  // The workers of a node have consecutive numbers. `progress_log` is the job's record of finished
+  // blocks, as of the last change of the membership.
   BlockScheduler(std::shared_ptr<const BlockPlan> plan, uint32_t workers, uint32_t workers_per_node,
                  ProgressLog progress_log = {});
 
@@ -55,8 +55,8 @@ class BlockScheduler {
   // all blocks that it was given, except for the last `holds`. The first request of a pass
   // determines its seed.
   std::optional<uint32_t> next(WorkerId worker, uint32_t pass, uint64_t seed, uint32_t holds = 0);
-  // Calls next() up to `most` times. The batches shrink towards the end of the pass, so that all
-  // workers finish at about the same time.
+  // Calls next() up to `most` times. It returns fewer blocks towards the end of the pass, so that
+  // all workers finish at about the same time.
   std::vector<uint32_t> several(WorkerId worker, uint32_t pass, uint64_t seed, uint32_t holds,
                                 uint32_t most);
   // Whether blocks are left. REQUIRES: the pass is not over.
@@ -78,6 +78,7 @@ class BlockScheduler {
     uint32_t take(NodeId node);
   };
 
+  // The nodes none of whose workers will take another block in this pass.
   NumberSet finished_nodes(uint32_t pass) const;
   Left& left_of(uint32_t pass, uint64_t seed);
   void forget_old_passes();

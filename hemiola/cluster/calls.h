@@ -5,8 +5,9 @@
 // training data once. Fields marked "out" are results.
 //
 // Under each membership, a worker starts with Begin. In each pass it calls NextBlock until it gets
-// no block, and then closes the pass with Reduce. It ends with Finish or Fail. When the membership
-// changes, the workers of all nodes are stopped, and new ones start with Begin again.
+// no block, and then calls Reduce, which *closes* the pass (records it as complete). It ends with
+// Finish or Fail. When the membership changes, the workers of all nodes are stopped, and new ones
+// start with Begin again.
 #pragma once
 
 #include <memory>
@@ -47,7 +48,7 @@ struct NextBlock : ClusterCall {
   // How the data are divided into blocks. It must be the same on every node. The leader learns it
   // from its own workers.
   std::shared_ptr<const BlockPlan> plan;
-  uint32_t holds = 0;           // blocks of the pass that the worker was given and has not done
+  uint32_t holds = 0;           // how many blocks of the pass the worker has but has not finished
   uint32_t most = 1;            // the largest number of blocks that it takes at once
   std::vector<BlockDone> done;  // the blocks that it has finished since its last call
   // If this is set on the leader, no worker gets another block until all have tried to close the
@@ -58,8 +59,8 @@ struct NextBlock : ClusterCall {
   bool cut = false;              // out: blocks are left, but the job is shutting down or pausing
 };
 
-// Sums `values` over all workers of the job. The parts are added in order of WorkerId, so every
-// worker gets the same bits. All workers must use the same length and the same `round`, which
+// Sums `values` over all workers of the job. The contributions are added in order of WorkerId, so
+// every worker gets the same bits. All workers must use the same length and the same `round`, which
 // counts from 0 under each membership.
 //
 // If `closes` is set, the call also closes that pass and returns its totals, unless any worker was
@@ -68,10 +69,10 @@ struct NextBlock : ClusterCall {
 struct Reduce : ClusterCall {
   Reduce() : ClusterCall(ClusterOp::reduce) {}
   uint32_t round = 0;
-  std::optional<uint32_t> closes;  // in, and out: none if the pass was cut
+  std::optional<uint32_t> closes;  // in: the pass to close; out: empty if it stays open
   bool cut = false;                // this worker was refused a block of the pass
   std::vector<BlockDone> done;     // as in NextBlock
-  std::vector<double> values;      // in, and out
+  std::vector<double> values;      // in: this worker's values; out: the sum
   // The restart points (states from which a new process can continue the user's loops; see
   // progress_log.h) made since the previous pass. They count only if the call closes a pass, and
   // only worker 0's are sent, because all workers make the same ones.
@@ -88,7 +89,7 @@ struct Reduce : ClusterCall {
 struct DeferRebalancing : ClusterCall {
   explicit DeferRebalancing(bool begins_period)
       : ClusterCall(ClusterOp::defer_rebalancing), begins(begins_period) {}
-  bool begins;
+  bool begins;  // false ends the period
 };
 
 // Asks the whole job to shut down gracefully, as a user's signal does.
@@ -107,7 +108,7 @@ struct Fail : ClusterCall {
   Fail() : ClusterCall(ClusterOp::fail) {}
   std::string text;
   bool alone = false;                      // if the other nodes can continue, only this node leaves
-  ErrorCode code = ErrorCode::job_failed;  // becomes JobOver::code on all nodes
+  ErrorCode code = ErrorCode::job_failed;  // the error code with which the job ends on all nodes
 };
 
 }  // namespace hemiola

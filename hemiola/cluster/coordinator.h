@@ -14,7 +14,7 @@
 //
 // A node that is asked to leave is listed as leaving in the next membership, and may exit when the
 // members no longer need its state. A job that is asked to end early shuts down gracefully: its
-// workers get no more blocks, but finish the ones they have.
+// workers get no more blocks (parts of the training data), but finish the ones they have.
 //
 // Invariants: there is one membership per generation. Work does not start before all nodes are
 // ready. The job ends once, for one reason.
@@ -49,13 +49,13 @@ class Coordinator {
   void lead(const Membership& membership, Duration elapsed, Instant now, Outbox& out);
   // All members before this node have failed, so it takes their place. exclude() must follow.
   void take_over(const Membership& membership, Duration elapsed, Instant now);
-  // Links have failed, and the roll call, which asks all members which of their links work
-  // (roll_call.h), has not found a set of nodes that may continue. No membership is proposed until
-  // exclude() is called, because a minority must not gain a quorum by admitting new nodes or by
-  // removing old ones after a timeout.
+  // When links between nodes fail, a *roll call* asks all members which of their links work
+  // (roll_call.h). This is called if it has not found a set of nodes that may continue. No
+  // membership is proposed until exclude() is called, because a minority must not gain a quorum by
+  // admitting new nodes or by removing old ones after a timeout.
   void hold_membership() { planner_.set_held(true); }
   // Takes the result of a roll call: the nodes to remove, and why. This node may be among them. The
-  // result replaces earlier ones that have not been stored yet.
+  // result replaces earlier ones that are not yet part of a stored membership.
   void exclude(const std::map<NodeId, std::string>& nodes, Instant now, Outbox& out);
   // Proposes a membership with the same members, so that parameters can change their owners. Does
   // nothing if the job is ending, leaving nodes are still needed, or another change is under way.
@@ -70,6 +70,7 @@ class Coordinator {
 
   // Takes one of the messages that messages.h describes as "node → leader".
   void on_message(const Envelope& message, Instant now, Outbox& out);
+  // The connection to a node has been established, or lost.
   void on_up(NodeId node) { disconnected_.erase(node); }
   void on_lost(NodeId node, const std::string& why, Instant now, Outbox& out);
   void on_failed(const Failed& failed, NodeId from, Instant now, Outbox& out);
@@ -81,7 +82,8 @@ class Coordinator {
   // the parts that are assigned to workers. No worker gets a block of that pass before then.
   void on_plan(uint32_t pass, std::shared_ptr<const BlockPlan> plan, Instant now, Outbox& out);
   void on_blocks_done(const BlocksDone& done) { work_.on_blocks_done(done); }
-  // Assigns no blocks until all workers have tried to end the pass; see NextBlock::pauses.
+  // Interrupts the pass, for example for a checkpoint: no blocks are assigned until all workers
+  // have run out of work and tried to end the pass (see NextBlock::pauses).
   void pause() { work_.pause(); }
 
   // While this is set, nodes that ask to leave have to wait.
@@ -121,11 +123,14 @@ class Coordinator {
            ErrorCode code = ErrorCode::job_failed);
   void on_end_confirmed(NodeId node, Outbox& out);
   void end_own_node(Outbox& out);
+  // Whether the worker runs on that node.
   bool owns(NodeId node, WorkerId worker) const;
 
   // Joining, leaving and removal: coordinator_members.cc.
   void on_join(NodeId from, const Join& join, Instant now, Outbox& out);
   void on_ask_leave(NodeId from, const AskLeave& ask, Instant now, Outbox& out);
+  // Removes a node. If the job cannot continue without it, the job ends with the result
+  // `otherwise`.
   void remove(NodeId node, const std::string& reason, Instant now, Outbox& out,
               Result otherwise = Result::retryable, ErrorCode code = ErrorCode::job_failed);
   void propose_membership(Instant now, Outbox& out);
@@ -133,6 +138,7 @@ class Coordinator {
   void end_after_early_failure(Instant now, Outbox& out);
   void log_absent(Instant now, Outbox& out);
   void log_unready(const std::set<NodeId>& loading, Instant now, Outbox& out);
+  // The initial nodes that have not asked to join yet.
   std::vector<NodeId> absent() const;
   std::vector<NodeId> unready() const;
 
@@ -143,13 +149,13 @@ class Coordinator {
 
   Phase phase_ = Phase::gathering;
   Instant phase_since_;
-  Duration logged_wait_;  // counted from phase_since_
+  Duration logged_wait_;  // how long this phase had lasted when waiting was last logged
   // Time before this does not count towards the timeout for getting ready, because a member was
   // still loading its data or the membership was about to change.
   Instant excused_until_;
   std::optional<EarlyFailure> early_failure_;
 
-  std::map<NodeId, DataFingerprint> ready_;  // the nodes that are ready, and their data
+  std::map<NodeId, DataFingerprint> ready_;  // the nodes that are ready, and their data's hashes
   std::set<NodeId> need_leavers_;            // those that still fetch state from the leaving nodes
 
   bool defers_departures_ = false;

@@ -30,10 +30,10 @@ struct SilenceVerdict {
   std::string reason;  // unless `what` is none
 };
 
-// A pure function. With OnSilence::remove, under which silent peers are dropped from the job, the
-// silence that counts as a failure is several times the longest recent gap between the peer's
-// heartbeats, and at least 2 s. It thus adapts to the load of machines and links, and needs no
-// tuning.
+// Decides whether a peer's silence deserves a warning or counts as a failure. It is a pure
+// function. With OnSilence::remove, silent peers are dropped from the job. The limit is then
+// several times the longest recent gap between the peer's heartbeats, and at least 2 s. It thus
+// adapts to the load of machines and links, and needs no tuning.
 SilenceVerdict judge_silence(NodeId peer, const PeerHistory& history, Instant now,
                              const ClusterOptions& options);
 
@@ -70,7 +70,7 @@ class FailureDetector {
  private:
   const ClusterOptions& options_;
   std::map<NodeId, PeerHistory> peers_;
-  std::optional<Instant> judged_;
+  std::optional<Instant> judged_;  // when judge() was last called
 };
 
 }  // namespace hemiola

@@ -4,12 +4,13 @@
 //
 // There are two goals. Workers should not update the same parameters at the same time, so two
 // workers get blocks with a group in common only if there is no other choice. And parameters should
-// rarely move between nodes, so each group is taken to be at the node that used it last.
+// rarely move between nodes, so each group is taken to be at the node that used it last. A
+// node's *own* blocks are those in the rows that are at that node.
 //
-// With several nodes, a worker keeps its column, which is the smaller group, and combines it with
-// every row that is at its node. Rows therefore stay where they are, and a column visits each node
-// once per pass over the data. With one node, a worker keeps its row instead, which then stays in
-// the CPU caches.
+// With several nodes, a worker stays in one column and works through the node's own blocks in
+// that column. A column has fewer parameters than a row, so it is cheaper to move. Rows
+// therefore stay where they are, and a column visits each node once per pass over the data. With
+// one node, a worker stays in one row instead, whose parameters then remain in the CPU caches.
 //
 // To balance the load, a node that runs out of blocks takes rows from one that has many left, and
 // before the next pass the rows are redistributed in proportion to the measured speeds. A node that
@@ -72,10 +73,10 @@ class Grid {
   // The blocks of a pass that are not assigned yet.
   class Left {
     friend class Grid;
-    // By group: the groups of the other side with which it has a block left.
+    // For each row, the columns in which it has a block left, and for each column, those rows.
     BySide<std::vector<NumberSet>> across_;
     BySide<std::vector<double>> examples_;    // by group
-    double all_ = 0;                          // examples
+    double all_ = 0;                          // examples in all these blocks
     BySide<std::vector<uint32_t>> priority_;  // by group: breaks ties
   };
   // Begins a pass in which these blocks are to be assigned.
@@ -97,25 +98,35 @@ class Grid {
     std::vector<NumberSet> at;     // by node: its groups
     std::vector<uint32_t> users;   // by group: how many assigned blocks use it
     std::vector<double> examples;  // by group, in a whole pass
-    NumberSet free, all;
+    NumberSet free, all;           // the groups that no assigned block uses, and all groups
 
     void move(uint32_t group, uint32_t to);
   };
   using Cell = BySide<uint32_t>;  // the numbers of a block's groups
 
+  // Of the free groups in `near` that have a block left with `group`, returns the one with the most
+  // examples left. Here and below, `near` holds the groups among which the worker may choose.
   std::optional<uint32_t> fullest(const Left& left, uint32_t group, const NumberSet& near) const;
   void rebalance_rows();
   std::optional<Cell> choose(const Left& left, NodeId node, std::optional<uint32_t> last,
                              const NumberSet& away);
+  // Looks for a block whose groups are both free.
   std::optional<Cell> choose_free(const Left& left, NodeId node, const NumberSet& near,
                                   std::optional<uint32_t> last) const;
+  // The rows that a node may take from other nodes: from those in `away`, and from those that have
+  // much left and have done fewer than `slower_than` examples. `own` is the number of examples that
+  // the taking node has done. The faster it is than the other node, the smaller a row may be.
   NumberSet rows_to_take(const Left& left, const NumberSet& away, double own,
                          double slower_than) const;
+  // Looks for a block although one or both of its groups are in use.
   std::optional<Cell> choose_shared(const Left& left, const NumberSet& near) const;
+  // Whether this group of kept_side_ has a block left whose other group is at the same node.
   bool needed_where_it_is(const Left& left, uint32_t group) const;
 
-  const uint32_t kept_side_, changing_side_;  // the sides whose groups a worker keeps, and changes
-  const uint32_t least_to_move_;
+  // From one block to the next, a worker keeps its group on one side (rows or columns), and changes
+  // its group on the other.
+  const uint32_t kept_side_, changing_side_;
+  const uint32_t least_to_move_;    // BlockPlan::min_examples_to_move
   std::vector<Cell> cells_;         // by block
   std::vector<double> examples_;    // by block
   std::vector<uint32_t> block_at_;  // by row and column
@@ -125,7 +136,8 @@ class Grid {
   std::vector<double> taken_by_node_;
   bool some_node_ran_out_ = false;
   struct Backoff {
-    uint32_t left = 0, last = 0;  // passes
+    // The passes without work that remain, and the length of the last such pause.
+    uint32_t left = 0, last = 0;
   };
   std::vector<Backoff> backoffs_;  // by node
 };

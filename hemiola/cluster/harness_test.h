@@ -17,27 +17,30 @@
 
 namespace hemiola {
 
-// "give_block worker 3 pass 0: block 5"
+// Describes a message for the log, as in "give_block worker 3 pass 0: block 5".
 std::string describe(Kind kind, const Bytes& body);
 
 // What must hold whatever the order of events. Each function returns the first violation, or "".
 class Invariants {
  public:
-  // The events to report are, in this order: a node's process has started, the node has adopted a
-  // membership (the list of the job's nodes), its workers have started, it has learnt that the job
-  // is over, a worker has got a block of the data, and a worker has got the result of a sum.
+  // The node's process has started.
   void born(NodeId node) { ended_.erase(node); }
+  // The node has adopted a membership (the list of the job's nodes).
   std::string viewed(NodeId node, const Membership& membership);
+  // The node's workers have started, after it has connected to `links` peers.
   std::string started(NodeId node, size_t links);
+  // The node has learnt that the job is over.
   std::string ended(NodeId node, const JobOver& over);
+  // The worker has been assigned a block (a part of the data) in this pass over the data.
   std::string given(WorkerId worker, uint32_t pass, uint32_t block);
+  // A worker has got the result of a sum over all workers.
   std::string summed(uint32_t round, const std::vector<double>& sum);
 
   const std::map<uint32_t, std::set<uint32_t>>& assigned() const { return assigned_; }
 
  private:
   std::map<Generation, Bytes> memberships_;  // as encoded
-  std::set<NodeId> informed_;
+  std::set<NodeId> informed_;                // nodes that have adopted a membership
   std::set<NodeId> ended_;
   std::map<uint32_t, std::set<uint32_t>> assigned_;  // pass → blocks
   std::map<uint32_t, std::vector<double>> sums_;
@@ -68,7 +71,7 @@ class Harness {
   void freeze(uint32_t node) { nodes_[node].frozen = true; }
   void thaw(uint32_t node);
 
-  // Posts a call as the worker; the harness keeps it.
+  // Makes a request (calls.h) to the state machine on behalf of the worker, and keeps it alive.
   void post(std::shared_ptr<ClusterCall> call, WorkerId worker);
   // The latest call of the worker, if it is complete.
   ClusterCall* completed(WorkerId worker);
@@ -78,7 +81,7 @@ class Harness {
   void ask_leave(uint32_t node, bool whole_job) { run(node, LeaveAsked{whole_job}); }
   // Tells the node that it has loaded its data, or has failed to if `error` is not empty.
   void prepare(uint32_t node, std::string error) { run(node, Prepared{std::move(error)}); }
-  void inject_notice(uint32_t node, Notice notice);
+  void inject_notice(uint32_t node, Notice notice);  // a notice is an event within one node
   // Changes messages as they are sent.
   void tamper(std::function<void(Envelope&)> change) { tamper_ = std::move(change); }
 
@@ -118,21 +121,22 @@ class Harness {
   };
   using Queue = std::pair<uint32_t, uint32_t>;  // from, to
 
+  // Gives the event to the node's state machines, and carries out the effects that they ask for.
   void run(uint32_t node, Event event);
   void carry_out(uint32_t node, Outbox& out);
-  void told(uint32_t node, const Notice& notice);
+  void told(uint32_t node, const Notice& notice);  // logs and checks a notice
   void completed_call(Call& call);
-  void dial(uint32_t from, uint32_t to);
+  void dial(uint32_t from, uint32_t to);  // opens a connection
   void close(uint32_t node, const std::string& why);
   void deliver(const Queue& queue);
-  std::vector<Queue> waiting() const;
-  void note(const std::string& line);
-  void check(const std::string& violation);
+  std::vector<Queue> waiting() const;        // the queues whose next event can be delivered
+  void note(const std::string& line);        // appends to the log
+  void check(const std::string& violation);  // records it if it is the first and not ""
   bool awake(uint32_t node) const { return nodes_[node].core && !nodes_[node].frozen; }
 
   std::vector<ClusterOptions> options_;
   std::vector<Node> nodes_;
-  std::vector<uint64_t> lives_;
+  std::vector<uint64_t> lives_;  // by node: the current Timer::life
   std::map<Queue, std::deque<Event>> queues_;
   std::set<Timer> timers_;
   uint64_t order_ = 0;

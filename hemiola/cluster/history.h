@@ -43,11 +43,11 @@ class History {
   // Sets the counts of the rows that were recovered before the job resumed from a checkpoint.
   void resume_with(const RowsRecovered& rows) { counts_.rows = rows; }
 
-  // How long the job had run when it was resumed, on the same clock as PassTotals::ended. In a
-  // checkpoint that was taken within a pass over the data, it is the time of the checkpoint.
+  // How long the job had run when it was resumed, counted like PassTotals::ended from the beginning
+  // of the job. A checkpoint that is taken within a pass over the data stores its own time here.
   Duration resumed_at;
 
-  // Takes over what another node knows, if that is later.
+  // Adopts another node's history if it is more recent.
   void merge(const History& other);
 
   void encode(Writer& out) const;
@@ -61,6 +61,7 @@ class History {
     uint64_t instance = 0;
   };
 
+  // The members when work last began. An `instance` tells a restarted process from its predecessor.
   std::vector<Process> working_;
   Counts counts_;
 };

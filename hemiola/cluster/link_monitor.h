@@ -1,10 +1,11 @@
 // Tracks the failed links (connections) between the members of a job that survives failures. The
-// *membership* is the list of the job's nodes, longest-serving first. If this node reaches nobody
-// before it in that list, it decides who is removed. It does so with a *roll call* (roll_call.h),
-// in which it asks all members which of their links work.
+// *membership* is the list of the job's nodes, longest-serving first. The first node in that list
+// decides who is removed, and so does any node that can reach none of those before it. It does so
+// with a *roll call* (roll_call.h), in which it asks all members which of their links work.
 //
-// It sends nothing itself. The cluster state machine calls review() whenever something may have
-// changed, and then sends the heartbeats and proposes the membership that the result calls for.
+// It sends nothing itself. The cluster state machine, which manages the membership, calls review()
+// whenever something may have changed, and then sends the heartbeats and proposes the membership
+// that the result calls for.
 #pragma once
 
 #include <map>
@@ -26,6 +27,7 @@ class LinkMonitor {
   LinkMonitor(const LinkMonitor&) = delete;
   LinkMonitor& operator=(const LinkMonitor&) = delete;
 
+  // What this node knows about the state of each link.
   MemberLinks& links() { return links_; }
   const MemberLinks& links() const { return links_; }
   // The members to which this node's link had failed at the last review.
@@ -40,24 +42,27 @@ class LinkMonitor {
   bool take_report(NodeId from, Generation generation, const Heartbeat& heartbeat);
 
   struct Review {
-    LinkReport own;
-    std::set<NodeId> changed;    // the peers whose link has failed or recovered since the last one
+    LinkReport own;              // this node's links that do not work in both directions
+    std::set<NodeId> changed;    // peers whose link has failed or recovered since the last review
     bool any_recovered = false;  // among these
     bool any_failed = false;     // between any two members
   };
   Review review(Instant now);
 
   bool holds_roll_call() const { return roll_call_.has_value(); }
-  // Begins a roll call, or another round of it. The arguments are those of RollCall::begin_round().
+  // Begins a roll call, or another round of it. Only answers to this node's heartbeat with the
+  // number `heartbeat`, or to later ones, count. `recovered` says that a failed link works again.
   void begin_round(uint64_t heartbeat, bool recovered, Instant now);
   void end_roll_call();
-  // As RollCall::decide(). REQUIRES: holds_roll_call().
+  // Chooses who stays, or returns nullopt if it is too early. `own` is from review(). `has_state`
+  // says that this node has trained, or that training has not begun. REQUIRES: holds_roll_call().
   std::optional<Survivors> decide(const LinkReport& own, bool has_state, Instant now);
   // Why each of the removed nodes is removed, for the log.
   std::map<NodeId, std::string> reasons_for(const Survivors& survivors,
                                             const LinkReport& own) const;
 
-  // Why the last result of the roll call lacked a quorum; empty if it had one.
+  // Why the last result of the roll call lacked a quorum (at least half of the members that may
+  // still run); empty if it had one.
   const std::string& why_no_quorum() const { return why_no_quorum_; }
   // The same, but also for a node that holds no roll call and sees that it is in a minority.
   std::string why_cut_off(Instant now) const;

@@ -57,9 +57,11 @@ class MemberLinks {
 
   // Records the loss, unless stronger evidence is known already.
   void lose(NodeId member, Cause cause, const std::string& why, Instant now);
-  // A connection was made. If it replaces a lost one, only a heartbeat shows who is behind it.
+  // A connection was made. If it replaces a lost one, only a heartbeat shows whether the same
+  // process is at the other end.
   void connected(NodeId member);
-  // The member is heard under the same membership as ours. True if it counted as lost until now.
+  // Call this when the member is heard and has the same membership as this node. True if it counted
+  // as lost until now.
   bool restore(NodeId member) { return losses_.erase(member) > 0; }
   void take_report(NodeId member, LinkReport report);
 
@@ -74,7 +76,7 @@ class MemberLinks {
   const std::map<NodeId, LinkReport>& peer_reports() const { return reports_; }
 
  private:
-  Reception inbound(NodeId member, Instant now) const;
+  Reception inbound(NodeId member, Instant now) const;  // how well this node hears it
 
   const ClusterOptions& options_;
   const FailureDetector& detector_;

@@ -3,8 +3,9 @@
 // holds the current list, accepts it, which it does by compare-and-swap.
 //
 // Nodes ask to join, ask to leave, or are removed after a failure. At most one proposal is pending
-// at a time; changes that come up in the meantime go into the next one. The Coordinator decides
-// whether a change is allowed, and what happens to the job if it is not.
+// at a time; changes that come up in the meantime go into the next one. The Coordinator
+// (coordinator.h), which runs on the node that leads the job, decides whether a change is allowed,
+// and what happens to the job if it is not.
 #pragma once
 
 #include <map>
@@ -21,8 +22,8 @@ namespace hemiola {
 
 class MembershipPlanner {
  public:
-  // What the members of the current membership are doing.
-  // They wait for the first nodes to join, connect to each other, or train.
+  // What the members of the current membership are doing: they wait for the first nodes to join,
+  // connect to each other, or train.
   enum class Stage : uint8_t { gathering, connecting, running };
 
   // Both arguments must outlive this. `membership` is always the coordinator's current one.
@@ -33,8 +34,9 @@ class MembershipPlanner {
   void on_membership_changed(Outbox& out);
   // Proposes the next membership, unless nothing would change, or proposals are blocked.
   void propose(Stage stage, Instant now, Outbox& out);
-  // Proposes the next membership with the same members, so that parameters can change their owners.
-  // Does nothing if proposals are blocked.
+  // Proposes the next membership with the same members, because the model's parameters can be
+  // redistributed among the nodes only when a membership begins. Does nothing if proposals are
+  // blocked.
   void propose_rebalancing(Instant now, Outbox& out);
   bool is_pending() const { return proposed_at_.has_value(); }
   bool is_blocked() const { return is_pending() || held_; }
@@ -60,18 +62,19 @@ class MembershipPlanner {
   // removal. A later result of the roll call may retract that.
   void mark_excluded(NodeId node);
   bool is_excluded(NodeId node) const { return excluded_.contains(node); }
+  // Cancels the removal of every excluded node that is not a key of `nodes`.
   void retract_exclusions_except(const std::map<NodeId, std::string>& nodes);
   // Messages of the node may have been lost under this membership. Its later messages must be
   // ignored, and a new membership follows even if it has the same members.
   void mark_interrupted(NodeId node) { interrupted_.insert(node); }
   bool ignores(NodeId node) const { return removed_.contains(node) || interrupted_.contains(node); }
 
-  // `may_wait`: the node need not leave before the job can spare it. Returns true for the node's
-  // first request.
+  // Records that the node wants to leave. With `may_wait`, it stays until the job can spare it.
+  // Returns true for the node's first request.
   bool request_leave(NodeId node, bool may_wait, Instant now);
   struct Departure {
     std::vector<NodeId> leaving;
-    size_t staying = 0;
+    size_t staying = 0;  // the number of members that remain
     Instant first_request;
   };
   // The nodes whose turn it is to leave, if there are any. They leave only after approve().
@@ -99,7 +102,7 @@ class MembershipPlanner {
   std::map<NodeId, LeaveRequest> leave_requests_;
   std::set<NodeId> approved_to_leave_;
   bool logged_rebalancing_ = false;
-  bool held_ = false;                   // see Coordinator::hold_membership()
+  bool held_ = false;                   // set while a roll call is undecided
   std::optional<Instant> proposed_at_;  // while a proposal is pending
 };
 

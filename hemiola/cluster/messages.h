@@ -25,11 +25,13 @@
 
 namespace hemiola {
 
-// Identifies the data that a node has loaded. A digest of 0 means that they are not known.
+// Identifies the data that a node has loaded. `digest` is their hash, or 0 if they are not known.
 struct DataFingerprint {
   uint64_t digest = 0;
   uint64_t examples = 0;
-  uint64_t state_machines = 0;  // as ClusterOptions::state_machines, if chosen after loading
+  // The number of the node's protocols that must be ready before work starts
+  // (ClusterOptions::state_machines), if the node has chosen them only after loading its data.
+  uint64_t state_machines = 0;
 };
 
 // node → leader: a request to join.
@@ -39,6 +41,8 @@ struct Join {
   uint32_t nodes = 0;
   uint32_t workers = 0;
   uint64_t instance = 0;
+  // Nodes work together only if their `job_hash` and `job_summary` match. The summary lists
+  // settings as text, so that a refusal can name what differs, and the hash covers the rest.
   uint64_t job_hash = 0;
   std::string address;
   std::string job_summary;
@@ -54,8 +58,8 @@ struct Join {
 // leader → all: the membership, as encode_membership() writes it (core/membership.h).
 
 // node → leader: the node is connected to all others and has its state. The message carries its
-// record of finished work, the number of blocks that its workers left unfinished, and how many of
-// the failed nodes' rows of parameters it has recovered.
+// record of finished work (`progress_log`), the number of blocks that its workers left unfinished
+// (`blocks_again`), and how many of the failed nodes' rows of parameters it has recovered (`rows`).
 // leader → all (as Start): all nodes are ready, and work continues from this progress log.
 struct Ready {
   ProgressLog progress_log;
@@ -117,7 +121,7 @@ struct Failed {
     silent,       // subject: the silent node
     unreachable,  // subject: the node that cannot be connected to
     nonsense,     // subject: the node that sent an invalid message
-    alone,        // subject: the worker; only its node needs to leave
+    alone,        // subject: a failed worker; the job can continue without its node
   };
   What what{};
   uint32_t subject = 0;
@@ -189,7 +193,8 @@ struct GiveBlock {
   WorkerId worker;
   uint32_t pass = 0;
   std::vector<uint32_t> blocks;
-  bool cut = false;  // blocks are left, but the job is shutting down or pausing
+  // No block is given although some are left, because the job is shutting down or pausing.
+  bool cut = false;
 
   Bytes encode() const;
   static std::optional<GiveBlock> decode(const Bytes& body);
@@ -201,7 +206,8 @@ struct ReducePart {
   uint32_t round = 0;
   std::optional<uint32_t> closes;  // the pass that it ends
   std::vector<double> values;
-  bool cut = false;                          // the worker was refused a block of the pass
+  bool cut = false;  // the worker was refused a block of the pass
+  // The points from which a new process can continue the user's training loops (progress_log.h).
   std::vector<RestartPoint> restart_points;  // only from worker 0, and only if `closes` is set
 
   Bytes encode() const;
@@ -212,7 +218,7 @@ struct ReducePart {
 struct ReduceSum {
   uint32_t round = 0;
   std::optional<uint32_t> closes;
-  PassTotals totals;           // of that pass; `reduced` is the sum, also if no pass ends
+  PassTotals totals;           // of the pass in `closes`; totals.reduced always holds the sum
   bool shutting_down = false;  // the job is shutting down, so no further pass may begin
 
   Bytes encode() const;

@@ -31,6 +31,7 @@ class NodeStatus {
     }
   }
 
+  // By node: how long its workers have waited for others.
   const std::map<NodeId, Duration>& waited() const { return waited_; }
   void set_waited(NodeId node, Duration waited) { waited_[node] = waited; }
 
@@ -46,15 +47,16 @@ class NodeStatus {
   }
 
   uint64_t next_heartbeat_number() const { return heartbeats_ + 1; }
-  // The next heartbeat of this node. It leaves Heartbeat::links, the report on the state of this
-  // node's connections, empty for the caller to fill in.
+  // The next heartbeat of this node. The caller fills in the fields that are cleared here. `links`
+  // is the state of this node's connections. `roll_call` asks the others for that state, and
+  // `answers` marks a reply.
   Heartbeat next_heartbeat(bool with_leader_status) {
     Heartbeat heartbeat = with_leader_status ? leader_status_ : Heartbeat{};
     heartbeat.links.clear();
     heartbeat.roll_call = false;
     heartbeat.answers = 0;
     heartbeat.number = ++heartbeats_;
-    heartbeat.instance = options_.instance;
+    heartbeat.instance = options_.instance;  // tells this process from earlier ones of the node
     heartbeat.reads = is_loading();
     heartbeat.waited = waited_[options_.self];
     return heartbeat;

@@ -21,10 +21,10 @@ enum class MembershipStorage : uint8_t { leader, store };
 // Deliberate defects. Tests enable them as negative controls, to show that their checks work.
 enum class ClusterSabotage : uint8_t {
   none,
-  assigns_again,        // after a membership change, finished parts of the data are assigned again
+  assigns_again,        // after a membership change, finished blocks of data are assigned again
   deputy_forgets,       // the leader's successor ignores reports of finished blocks
-  leaves_at_once,       // a leaving node hands nothing over
-  deaf_until_it_leads,  // a new leader forgets what was asked before it knew that it leads
+  leaves_at_once,       // a leaving node does not hand its state over to the others
+  deaf_until_it_leads,  // a new leader drops requests that came before it knew that it leads
   ignores_quorum        // any side of a network partition removes the others, however small it is
 };
 
@@ -44,12 +44,14 @@ struct ClusterOptions {
   std::string address;     // where the peers of this node reach it
   std::string rendezvous;  // where node 0 listens
 
-  // Two nodes work together only if both of these match. The summary has one "key = value" per
-  // line, so that a refusal can name what differs; the hash covers everything else.
+  // Two nodes work together only if both of these are equal. The summary has one setting "key =
+  // value" per line, so that an error message can name what differs. The hash covers the rest of
+  // the job's description.
   uint64_t job_hash = 0;
   std::string job_summary;
 
-  // Distinguishes processes that claim the same rank, for example by process id. It must not be 0.
+  // Distinguishes processes that claim the same NodeId, for example by process id. It must not be
+  // 0.
   uint64_t instance = 1;
 
   Duration join_timeout = seconds(60);
@@ -57,7 +59,8 @@ struct ClusterOptions {
   Duration silence_warn = seconds(3);     // log a peer's silence after this,
   Duration silence_repeat = seconds(10);  // and log it again after this
   OnSilence on_silence = OnSilence::wait;
-  // The limit for OnSilence::end, and an upper bound for OnSilence::remove.
+  // Under OnSilence::end, the job ends after a silence of this length. Under OnSilence::remove, the
+  // peer is removed by then at the latest.
   Duration silence_limit = seconds(30);
 
   // The job survives the failure of nodes, and new nodes may join.
@@ -66,8 +69,8 @@ struct ClusterOptions {
   // The job continues even if a failure has reset rows of the model to their initial values.
   bool allow_row_reset = false;
   MembershipStorage membership_storage = MembershipStorage::leader;
-  // How long a job that cannot continue waits for the membership store, for half of its members, or
-  // for space on a disk.
+  // How long a job that cannot continue waits for the membership store, for half of the job's nodes
+  // to be reachable, or for space on a disk.
   Duration patience = seconds(600);
   TimeLimit time_limit;  // the job shuts down gracefully this long after it began or resumed
   // How long a failed link may take to recover if both its ends are running.
@@ -76,7 +79,7 @@ struct ClusterOptions {
   // How many of this node's other state machines, such as that of the parameter tables, must report
   // that they are ready before work starts.
   uint32_t state_machines = 0;
-  bool reads = false;  // the node starts by loading its data, and a Prepared event follows
+  bool reads = false;  // the node first loads its data, and signals the end with a Prepared event
 
   std::string run;  // identifies the run, if this node creates the first membership
 

@@ -27,7 +27,8 @@ class PeerConnections {
   // True from dial() until the connection works, including the pauses between attempts.
   bool is_dialling(NodeId peer) const { return dials_.contains(peer); }
   bool is_dialling(NodeId peer, const std::string& address) const;
-  // True if an attempt is under way, so that a PeerLost event is the result of that attempt.
+  // True if an attempt is under way, in which case a PeerLost event means that this attempt has
+  // failed.
   bool awaits_result(NodeId peer) const;
   std::vector<NodeId> dialled_peers() const;
   // REQUIRES: is_dialling(peer).
@@ -53,8 +54,8 @@ class PeerConnections {
     std::string address;
     Instant since;
     Instant next_attempt;  // if none is in progress
-    Duration pause;
-    Duration logged_wait;
+    Duration pause;        // between attempts
+    Duration logged_wait;  // how long it had waited when that was last logged
     std::string last_error;
     bool in_progress = true;
   };

@@ -34,7 +34,8 @@ struct BlockDone {
 
 // The state from which a replacement process continues a loop of the user's program.
 struct RestartPoint {
-  // Loops from this number on lie within one iteration of another loop, and are forgotten with it.
+  // A loop whose number is at least this is nested in one iteration of another loop. Its restart
+  // point is dropped when the outer loop records a later one.
   static constexpr uint32_t kFirstInnerLoop = 3u << 30;
 
   uint32_t loop = 0;
@@ -50,7 +51,8 @@ struct PassTotals {
   std::vector<double> blocks;   // the values of its blocks, summed in order of block number
   std::vector<double> reduced;  // the sum over all workers at its end
   double ended = 0;             // in seconds since the job began
-  // The points made since the previous pass. Empty in the totals that a ProgressLog stores.
+  // The restart points recorded since the previous pass. Empty in the totals that a ProgressLog
+  // stores.
   std::vector<RestartPoint> restart_points;
 };
 
@@ -77,8 +79,8 @@ class ProgressLog {
   const History& history() const { return history_; }
   // In seconds since the job began. It stays known when the totals of that pass are forgotten.
   double last_pass_ended() const { return last_pass_ended_; }
-  // A lower bound on how long the job has run: until its last pass ended, and until the checkpoint
-  // from which it resumed.
+  // A lower bound on how long the job has run. It is the later of the end of its last pass and the
+  // time of the checkpoint from which it resumed.
   Duration elapsed() const { return std::max(history_.resumed_at, seconds(last_pass_ended_)); }
 
   // Records a finished block, unless `pass` is not the current one or the block is known already.
@@ -89,12 +91,13 @@ class ProgressLog {
   // Adds what another node knows. The log at the later pass wins; if both are at the same pass, the
   // result has the finished blocks of both.
   void merge(const ProgressLog& other);
-  // Closes the current pass on the leader, and returns the totals that the other nodes need.
+  // Closes the current pass on the leader, with arguments as in PassTotals, and returns the totals
+  // that the other nodes need.
   PassTotals close(std::vector<double> reduced, double ended,
                    std::vector<RestartPoint> restart_points = {});
   // Closes `pass` as the leader did, unless it is not the current one.
   void close(uint32_t pass, const PassTotals& totals);
-  // Makes the current pass begin again, for example because the data are now divided into other
+  // Makes the current pass begin again, for example because the data are now divided into different
   // blocks. The time spent on the forgotten blocks (History::resumed_at) no longer counts.
   void forget_done_blocks();
   // Returns to pass 0, without totals, restart points, blocks or elapsed time. The history stays.

@@ -19,7 +19,7 @@ class Reducer {
 
   struct Result {
     std::optional<std::vector<double>> sum;  // if this was the round's last part
-    std::string error;                       // not empty: the part makes no sense
+    std::string error;                       // why the part is invalid; empty if it is not
   };
   // REQUIRES: worker < workers.
   Result add(WorkerId worker, uint32_t round, std::vector<double> values, Instant now);
@@ -34,8 +34,8 @@ class Reducer {
 
  private:
   struct Round {
-    Instant since;  // when the first part arrived
-    uint32_t have = 0;
+    Instant since;                                          // when the first part arrived
+    uint32_t have = 0;                                      // how many parts have arrived
     std::vector<std::optional<std::vector<double>>> parts;  // by worker
   };
 

@@ -9,8 +9,8 @@
 // After a crash this takes one round trip.
 //
 // These rules keep outdated or incomplete reports from evicting healthy nodes:
-//  - Whenever the set of failed links of the *caller*, the node that holds the roll call, changes,
-//    earlier answers no longer count.
+//  - Whenever the set of its own failed links changes, the *caller* (the node that holds the roll
+//    call) discards earlier answers.
 //  - The caller decides at once only if nobody, itself included, hears the nodes to be removed.
 //    Otherwise it waits until no link has failed or recovered for ClusterOptions::link_patience.
 //    It also waits that long before it removes the neighbour of a node that has just gone
@@ -18,9 +18,10 @@
 //    were sent under the previous membership may hide that others still reach it.
 //  - Before it removes both a node and the holder of its backups, it gives them longer to return.
 //    It waits equally long if a link whose state it does not know may force that removal later.
-//  - A side that has a quorum (half of the members that may be running) only because the other
-//    members closed their connections waits longer, so that a majority behind a firewall that
-//    forges resets can propose first.
+//  - One side of a network partition may continue only with a quorum: half of the members that may
+//    be running. Members that closed their connections count as not running, but a firewall can
+//    forge such a close. A side whose quorum depends on that therefore waits longer, so that the
+//    true majority can propose its membership first.
 #pragma once
 
 #include <optional>
@@ -38,16 +39,18 @@ class RollCall {
   RollCall(const ClusterOptions& options, const Membership& membership, const MemberLinks& links)
       : options_(options), membership_(membership), links_(links) {}
 
-  // Starts a round. Only answers to the heartbeat with this number, or to later ones, count.
+  // Starts a roll call. Only answers to the heartbeat with this number, or to later ones, count.
   // `recovered`: a link that had failed works again, so others may follow in a moment.
   void begin_round(uint64_t heartbeat, bool recovered, Instant now);
   void take_answer(NodeId from, uint64_t heartbeat);
 
   // Returns nullopt if it is too early to decide. The result may lack a quorum. `own` is the
-  // caller's present report. `has_state`: the caller has trained, or the training has not begun.
+  // caller's present report. `has_state`: the caller has taken part in training and so has the
+  // job's state, or training has not begun.
   std::optional<Survivors> decide(const LinkReport& own, bool has_state, Instant now);
 
  private:
+  // Combines the reports of all members; nullopt if that is not possible yet.
   std::optional<Connectivity> gather(const LinkReport& own, bool has_state) const;
   void note_failed_links(const Connectivity& known, Instant now);
   Duration time_to_wait(const Survivors& survivors, const LinkReport& own) const;

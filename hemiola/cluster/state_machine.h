@@ -1,7 +1,8 @@
 // The cluster state machine of one node. It makes a set of processes into one job: it joins the
 // job, connects to the other nodes, exchanges heartbeats, serves the calls of its workers, and ends
 // when the job ends. The *membership* is the ordered list of the job's nodes, and the first of them
-// is the *leader*. On the leader this state machine also hosts the coordinator (coordinator.h).
+// is the *leader*. On the leader this state machine also hosts the coordinator (coordinator.h),
+// which admits nodes and assigns work. A *worker* is a training thread.
 //
 // The event loop, real or simulated, starts it with a timer event whose tag is 0. It then emits
 // these notices, which are events for the rest of its own node:
@@ -10,9 +11,9 @@
 //          ^                              |
 //          +------ WorkersStopped <- StopWorkers <----+   (when the membership changes)
 //
-// Workers may post calls (calls.h) between JobStarted and StopWorkers or JobOver. Only Fail may
-// come at any time; a Fail from kNoWorker speaks for the whole node. JobOver is emitted once, and
-// no call is touched after it.
+// Workers may post calls (calls.h) between JobStarted and StopWorkers or JobOver. Only the call
+// Fail may come at any time; if its worker is kNoWorker, the whole node has failed. JobOver is
+// emitted once, and no call is touched after it.
 //
 // A node can join while it is still loading its data (ClusterOptions::reads). The first members
 // wait for each other's data, however long that takes. A running job admits a node only after its
@@ -63,8 +64,8 @@ namespace hemiola {
 // not answer or because fewer than half of the members can be reached.
 struct BlockedJob {
   Membership membership;     // under which the workers run
-  std::vector<bool> lost;    // by rank
-  ProgressLog progress_log;  // as it was when the job became blocked, a few seconds ago
+  std::vector<bool> lost;    // by position in the membership
+  ProgressLog progress_log;  // the finished work when the job became blocked, a few seconds ago
 };
 
 class ClusterStateMachine : public StateMachine {
@@ -87,14 +88,17 @@ class ClusterStateMachine : public StateMachine {
   bool is_shutting_down() const { return coordinates() && coordinator_->is_shutting_down(); }
   // While this is set on the leader, nodes that ask to leave have to wait.
   void defer_departures(bool defers) { defers_departures_ = defers; }
-  // Sets the record of finished work from which the job resumes. Call it before the first event, or
-  // from NodeCore's on_renew hook if ClusterOptions::state_machines is not 0.
+  // Sets the record of finished work from which the job resumes. Call it before the first event,
+  // or, if the node has other state machines that must become ready
+  // (ClusterOptions::state_machines), from the hook that recreates them for a new membership
+  // (NodeCore's on_renew).
   // REQUIRES: this node has not reported that it is ready under the current membership.
   void resume_from(ProgressLog log) { calls_.resume_from(std::move(log)); }
 
  private:
   // In the phase `parting` the workers are being stopped for a new membership.
   enum class Phase : uint8_t { idle, joining, connecting, running, parting, over };
+  // The kinds of timer.
   enum class Tag : uint64_t { begin = 0, tick = 1, dial = 2, end_wait = 3 };
 
   // How this node gets into the job.
@@ -103,13 +107,13 @@ class ClusterStateMachine : public StateMachine {
     std::string leader_address;
     bool requested = false;
     Instant waiting_since;  // to be admitted, or for work to start under the current membership
-    Duration logged_wait;
+    Duration logged_wait;   // how long it had waited when that was last logged
   };
   // How far this node has come towards starting work under the current membership.
   struct Readiness {
     bool connected = false;       // Connected has been emitted
-    uint32_t state_machines = 0;  // how many have emitted StateReady
-    Ready message;
+    uint32_t state_machines = 0;  // how many of the node's other state machines are ready
+    Ready message;                // tells the leader that this node is ready
     bool sent = false;
   };
   // On the leader, under the current membership.
@@ -155,8 +159,10 @@ class ClusterStateMachine : public StateMachine {
   void send_ready_if_due(Outbox& out);
   void start(const Start& start, Outbox& out);
   void rebalance_if_due(Instant now, Outbox& out);
+  // Handles an answer of the membership store.
   void on_stored(const Membership& membership, Instant now, Outbox& out);
   void form_first_membership(Instant now, Outbox& out);
+  // Stores the membership again, after the store has lost it or gone back to version `stored`.
   void restore_membership(Generation stored, Outbox& out);
 
   // Failed links in a job that survives failures: state_machine_failures.cc.
@@ -206,7 +212,7 @@ class ClusterStateMachine : public StateMachine {
   Joining joining_;
   Readiness readiness_;
   Rebalancing rebalancing_;
-  DataFingerprint data_;  // of this node
+  DataFingerprint data_;  // identifies this node's training data
   std::vector<Envelope>
       future_messages_;  // sent under memberships that this node does not have yet
   // Requests to join or leave from nodes that learnt before this one that it is the leader.

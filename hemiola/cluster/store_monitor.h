@@ -3,7 +3,7 @@
 //
 // The store may stop answering, may lose the membership (for example when etcd restarts without its
 // data), or may be taken over by another run with the same name. Training continues in all three
-// cases, but the cluster state machine must know about them before it changes the membership.
+// cases, but the node must know about them before it changes the *membership*, which is that list.
 #pragma once
 
 #include <optional>
@@ -15,11 +15,12 @@ namespace hemiola {
 
 class StoreMonitor {
  public:
-  // Both log the change, if it is one.
+  // The store has failed to answer, or has answered. Both log a message if that is a change.
   void on_unreachable(const std::string& why, Instant now, Outbox& out);
   void on_answer(Outbox& out);
   const std::optional<Instant>& unreachable_since() const { return unreachable_since_; }
-  // This node itself was suspended for so long, which does not count against the store.
+  // This node itself was suspended for this long. That time does not count as an outage of the
+  // store.
   void discount(Duration suspended, Instant now);
 
   // While this node joins: the store shows a membership, or shows none.

@@ -14,11 +14,11 @@
 // For example, if node 0 has lost nodes 2 and 3, but node 1 hears everybody, only node 0 goes.
 //
 // The deciding node has no report from the nodes that it has lost, so it cannot see the links among
-// them. If it removes itself, such a link may therefore cost another node under the next
-// membership, before any row has a new backup. Two rules keep that from losing rows: neighbours in
-// any membership since the nodes last worked count as neighbours too, and a choice after which
-// neither end of such a link could be removed without losing rows is marked
-// (waiting_may_save_rows), so that a node which sees more can decide first.
+// them. If it removes itself and one of those links has failed, the next membership must remove
+// another node, before any row has a new backup. Two rules keep that from losing rows. First, two
+// nodes count as neighbours if they were neighbours in any membership since the nodes last trained.
+// Second, a choice is marked (waiting_may_save_rows) if it keeps two such unseen nodes and removing
+// either would lose rows. A node that sees more can then decide first.
 //
 // The survivors have a quorum if they are at least half of the members that may still be running.
 // Two halves can both have one; the service that stores the membership then accepts only the first
@@ -41,18 +41,19 @@ struct Connectivity {
   // Nodes that do not count towards the quorum if they are unreachable, because they have ended.
   std::set<NodeId> ended;
   bool self_must_stay = false;  // because it stores the membership
-  // The members with which `self` last began to work, and those of each later membership. Backups
-  // move before work begins, so a row's two copies may be on neighbours in any of these lists.
+  // The members with which `self` last began to train, and those of each later membership. Backups
+  // move before training begins, so a row's two copies may be on neighbours in any of these lists.
   std::vector<std::vector<Member>> recent_rings;
 };
 
 struct Survivors {
   std::set<NodeId> removed;
   bool only_unreachable_removed = true;  // step 1 was enough
-  // Two neighbours are removed, which loses rows, and one of them may still be running. Or that
-  // would follow if a link has failed that the deciding node cannot see.
+  // True in two cases. Either two neighbours are removed, which loses rows, although one of them
+  // may still be running. Or rows would be lost if a link has failed that the deciding node cannot
+  // see.
   bool waiting_may_save_rows = false;
-  // The neighbour of a removed node has gone since the members last worked, so rows are lost too.
+  // The neighbour of a removed node has gone since the members last trained, so rows are lost too.
   bool follows_its_neighbour = false;
   uint32_t staying = 0;           // members
   uint32_t possibly_running = 0;  // members that are not known to have ended
@@ -62,8 +63,9 @@ struct Survivors {
 
 Survivors choose_survivors(const Membership& membership, const Connectivity& known);
 
-// Counts who stays if `removed` are removed, and who may be running if `ended` have ended. Leaving
-// nodes still have their rows, so they count if the members alone have no quorum.
+// Fills in `staying` and `possibly_running` for a given choice. Nodes that are leaving the job
+// gracefully are no members, but still have their rows, so they count if the members alone have no
+// quorum.
 Survivors count_survivors(const Membership& membership, const std::set<NodeId>& removed,
                           const std::set<NodeId>& ended);
 

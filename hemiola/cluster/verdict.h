@@ -26,13 +26,15 @@ struct Verdict {
   std::optional<NodeId> gone = std::nullopt;
 };
 
-// `from` reports the failure and `judge` decides. The reason names `from` only if the two differ.
+// The node `from` reports the failure, and the node `judge` decides. The reason names `from` only
+// if the two differ.
 Verdict judge_failure(const Failed& failed, NodeId from, NodeId judge);
 
 // True if machines or links have failed rather than the job, so that it may succeed when restarted.
 bool is_retryable(const Failed& failed);
 
-// Describes how the node's data differ from those of `self`; empty if no difference is known.
+// Describes how the training data of `node` differ from those of `self`; empty if no difference is
+// known.
 std::string judge_data(NodeId node, const DataFingerprint& there, NodeId self,
                        const DataFingerprint& here);
 

@@ -38,8 +38,8 @@ class WorkCoordinator {
   // `running_since`: when the job had run for `elapsed`; nullopt if the clock does not run yet.
   void set_clock(Duration elapsed, std::optional<Instant> running_since);
 
-  // Work under a new membership (set of nodes) begins with these three calls, of which the second
-  // is made for each member.
+  // Work under a new membership (set of nodes) begins with these three calls, in this order.
+  // on_ready() is called once for each member.
   void on_membership_changed(Instant now);
   void on_ready(const Ready& ready);
   void start(Instant now);
@@ -79,7 +79,7 @@ class WorkCoordinator {
   ProgressLog log_;
   ProgressLog log_at_start_;  // what was done when work began under this membership
 
-  // For the history, about the latest change of the membership:
+  // Statistics of the latest change of the membership, for History (history.h):
   std::optional<Instant> interrupted_since_;
   uint64_t unfinished_reported_ = 0;  // blocks that must be repeated, according to the members
   uint64_t unfinished_assigned_ = 0;  // the same, according to this leader's own records
@@ -88,17 +88,19 @@ class WorkCoordinator {
 
   std::map<uint64_t, BlockScheduler> schedulers_;  // by hash of the plan
   std::deque<uint64_t> recent_plans_;              // their hashes; the current one is the last
-  std::optional<uint32_t> planned_pass_;           // the latest pass of this node's workers
+  std::optional<uint32_t> planned_pass_;           // the latest pass whose plan is known
   std::vector<WantBlock> waiting_for_plan_;
   std::set<uint32_t> assigned_;  // blocks that are assigned and not yet finished
   bool paused_ = false;
   bool stopping_ = false;
 
+  // Adds up the workers' contributions to a sum.
   Reducer reducer_{0};
   // Of the current sum:
   bool pass_was_cut_ = false;                 // a worker was refused a block, so no pass closes
-  std::vector<RestartPoint> restart_points_;  // from worker 0
+  std::vector<RestartPoint> restart_points_;  // from worker 0; see progress_log.h
 
+  // The workers that have finished, and when the first of them did.
   std::set<WorkerId> finished_;
   Instant first_finished_;
 };

@@ -1,5 +1,6 @@
-// Serves the calls of one node's workers (calls.h), and keeps the node's copy of the progress log,
-// which records the finished work (progress_log.h).
+// Serves the calls (requests to the node's event loop, calls.h) by which one node's workers ask for
+// work, compute sums and finish. It also keeps the node's copy of the progress log, which records
+// the finished work (progress_log.h).
 //
 // Most calls become a message to the leader, the node that coordinates the job, and stay pending
 // until its answer arrives. The log is kept up to date from the blocks (parts of the training data)
@@ -33,6 +34,7 @@ class WorkerCalls {
   // How many blocks the workers had received but not finished when they last worked.
   size_t unfinished_blocks() const { return unfinished_blocks_.size(); }
 
+  // Sets the log of a job that is resumed from a checkpoint.
   void resume_from(ProgressLog log);
   // Call this after the membership has been replaced.
   void on_membership_changed();
@@ -45,7 +47,10 @@ class WorkerCalls {
   // Completes the pending Finish calls if the job has succeeded, and forgets all others.
   void on_job_over(bool ok, Outbox& out);
 
-  // Calls of workers. REQUIRES: start_work() was called under the current membership.
+  // Calls of workers. request_blocks() asks the leader for work, whereas take_fixed_block() takes
+  // it from a share that was assigned in advance. reduce() sums over all workers, and finish() says
+  // that a worker has done all its work. Messages and completed calls are appended to `out`.
+  // REQUIRES: start_work() was called under the current membership.
   void request_blocks(NextBlock& call, Instant now, Outbox& out);
   void take_fixed_block(NextBlock& call, bool job_is_stopping, Outbox& out);
   void reduce(Reduce& call, Instant now, Outbox& out);
@@ -63,7 +68,7 @@ class WorkerCalls {
   struct PendingCall {
     ClusterCall* call = nullptr;
     Instant since;
-    bool logged = false;
+    bool logged = false;  // its long wait has been logged
   };
   // How far a worker has come in a pass whose blocks are assigned in advance (NextBlock::fixed).
   struct FixedShare {
@@ -86,7 +91,7 @@ class WorkerCalls {
 
   std::vector<PendingCall> pending_;  // in order of posting
   std::map<WorkerId, FixedShare> fixed_shares_;
-  std::shared_ptr<const BlockPlan> plan_;  // the latest one, kept so that it is hashed only once
+  std::shared_ptr<const BlockPlan> plan_;  // the latest list of blocks, kept to hash it only once
   uint64_t plan_hash_ = 0;
 };
 

@@ -12,8 +12,8 @@
 // Guarantees:
 // - For a given seed, all machines write the same bytes and decode the same floats, whatever their
 //   instruction set, so the nodes' copies of a model stay bitwise equal.
-// - If a value is not finite, its whole bucket of values with a common scale (quantise, sign) or
-//   matrix (lowrank) decodes to values that are not finite.
+// - An infinity or NaN is not hidden. Under quantise and sign, its whole bucket (the values that
+//   share a scale) decodes to values that are not finite, and under lowrank its whole matrix.
 // - Decoding validates its input. A message of the wrong size, or with indices outside the vector,
 //   is refused and changes nothing.
 #pragma once
@@ -34,7 +34,7 @@ namespace hemiola {
 // What an encoder remembers from one message to the next: each sequence of messages needs its own,
 // and its vectors must all have the same length. It is saved in checkpoints.
 struct CodecMemory {
-  std::vector<float> warm;  // lowrank: the last right factors
+  std::vector<float> warm;  // lowrank: the last message's right factors, as a warm start
 };
 
 // Why a message was refused; empty when it was not.
@@ -77,6 +77,7 @@ class Codec {
                                    std::span<float> out) const {
     return decode_into(message, out.size(), {out.data(), true, weight});
   }
+  // Implements both of the above, for a vector of n values.
   [[nodiscard]] virtual Refusal decode_into(std::span<const std::byte> message, size_t n,
                                             const DecodeInto& into) const = 0;
 

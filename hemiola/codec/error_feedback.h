@@ -26,12 +26,13 @@ class ErrorFeedback {
   // vectors must have the same length.
   size_t encode(std::span<const float> x, Random& random, std::span<std::byte> out);
 
-  // Adds `times` the residual to x and clears it. If the last message was `unsent`, the residual
-  // from before that message is added instead.
+  // Adds the residual, multiplied by `times`, to x, and clears the residual. If the last message
+  // was `unsent`, the residual from before that message is added instead.
   void drain_residual(std::span<float> x, float times, bool unsent);
 
   // Empty before the first message.
   std::span<const float> residual() const { return residual_; }
+  // What the codec itself remembers from one message to the next.
   const CodecMemory& memory() const { return memory_; }
 
   // Restores the state from a checkpoint.
@@ -41,6 +42,7 @@ class ErrorFeedback {
 
  private:
   const Codec* codec_;
+  // The residual after the last message, and before it.
   std::vector<float> residual_, before_;
   CodecMemory memory_;
 };

@@ -27,14 +27,14 @@ struct BasedRows {
   size_t rows, width, stride;
 };
 
-// Messages need no alignment. `bits` is 2, 4 or 8; a *bucket* is a run of values that share one
-// scale, and its size is a multiple of kCodecBlock.
+// Messages need no alignment. `bits` is the size of a value's code, which is 2, 4 or 8; a *bucket*
+// is a run of values that share one scale, and its size is a multiple of kCodecBlock.
 //
 // Packing: a block of 8 words of 32 bits holds 8 * 32 / bits values, with value i in word i % 8 at
 // bit i / 8 * bits. The values after the last whole block of a bucket are packed consecutively,
 // lowest bits first. `steps` holds the scale of each bucket as a float.
 struct CodecKernels {
-  static const CodecKernels plain, baseline, avx2, avx512;  // kernels/vec.h
+  static const CodecKernels plain, baseline, avx2, avx512;  // kernels/vec.h selects one
 
   // Stochastic rounding: the code of x is the signed level just below or above x / step, drawn so
   // that its expectation is x to within 2^-24 of a step. The random numbers depend only on `key`

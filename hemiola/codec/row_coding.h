@@ -1,11 +1,12 @@
 // Compression of the individual rows of a table, which is a matrix of parameters that is
 // distributed over the nodes.
 //
-// Messages of tables hold many short rows, so each row is encoded on its own and has a fixed size.
-// `bf16` rounds each value to 8 significant bits. `quantise(B)` rounds each value to the nearest
-// multiple of a step, which is the smallest power of two for which the row's largest value fits in
-// B bits. Both send optimiser state as bf16 rounded towards zero, so that a growing sum is never
-// overestimated and small sums are not lost next to large ones.
+// Messages about tables hold many short rows, so each row is encoded on its own and has a fixed
+// size. `bf16` rounds each value to 8 significant bits. `quantise(B)` rounds each value to the
+// nearest multiple of a step, which is the smallest power of two for which the row's largest value
+// fits in B bits. A row may end with optimiser state, such as AdaGrad's sums. Both codings send
+// that as bf16 rounded towards zero, so that a growing sum is never overestimated and small sums
+// are not lost next to large ones.
 //
 // The codings are deterministic and equal on every machine, so the sender knows exactly what the
 // receiver gets. The rounding error of an update stays in the sender's cached copy and is sent with
@@ -31,7 +32,8 @@ struct RowCoding {
   RowCoding of_reads() const { return {kind, bits == 0 ? 0u : 8u}; }
 };
 
-// none, bf16, quantise(2), quantise(4), quantise(8). Throws Error that names them.
+// Parses none, bf16, quantise(2), quantise(4) or quantise(8). Otherwise throws an Error that lists
+// them.
 RowCoding parse_row_coding(std::string_view text);
 
 // The wire format of one table's rows. Every row takes the same number of bytes, a multiple of 4.
@@ -52,7 +54,7 @@ class RowForm {
   uint32_t row_length_;
   uint32_t values_;
   RowCoding coding_;
-  size_t bytes_, value_bytes_ = 0;
+  size_t bytes_, value_bytes_ = 0;  // of an encoded row, and of its part without optimiser state
 };
 
 }  // namespace hemiola

@@ -10,13 +10,14 @@ namespace hemiola {
 
 class RowPacker {
  public:
-  // `to` has room for form.bytes(). Throws NonFiniteValue.
+  // `form` gives the row's length and encoding. `to` has room for form.bytes(). Throws
+  // NonFiniteValue.
   void put(const RowForm& form, const float* row, std::byte* to);
 
-  // Writes `delta`, the unsent change of a cached row. `base` is the row's value without its unsent
-  // changes, and the caller has already added `delta` to it. Subtracts the rounding error from
-  // `base`, so that value - base is still the unsent change. Returns false if everything was
-  // rounded away and nothing needs to be sent.
+  // Writes `delta`, the change of a cached row that has not been sent yet. The cache keeps a `base`
+  // for each row, such that value - base is the unsent change. The caller has already added all of
+  // `delta` to `base`. This subtracts the rounding error again, so that the error is sent later.
+  // Returns false if everything was rounded away and nothing needs to be sent.
   bool put_change(const RowForm& form, const float* delta, float* base, std::byte* to);
 
   // The row's floats, valid until the next call.

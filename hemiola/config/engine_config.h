@@ -22,7 +22,7 @@ namespace hemiola {
 // How the processes of a job reach each other.
 struct ConnectionOptions {
   bool tcp = false;         // also between nodes on one machine, instead of Unix sockets
-  std::string rendezvous;   // tcp:HOST:PORT, where node 0 listens under srun, mpirun etc.
+  std::string rendezvous;   // tcp:HOST:PORT, where node 0 listens if srun, mpirun etc. start it
   std::string secret_file;  // holds the secret by which the nodes authenticate each other
   // The membership (the current set of nodes) can be stored in etcd or in a shared folder. Without
   // either, the launcher that has started the nodes, or node 0, stores it.
@@ -50,12 +50,13 @@ struct EngineConfig {
   bool has_named(std::string_view key) const {
     return std::ranges::any_of(named, [&](const Named& n) { return n.key == key; });
   }
-  // The text of a setting, such as "ssp(3)"; empty if the job has no such setting.
+  // The text of a setting, such as "4" for cluster.nodes; empty if the job has no such setting.
   std::string text(std::string_view key) const {
     const auto found = std::ranges::find_if(values, [&](auto& v) { return v.first == key; });
     return found == values.end() ? "" : found->second;
   }
-  // As EngineSettings::same_value().
+  // Whether the text of a setting in a checkpoint or saved model (`stored`) means the same as its
+  // text in this job (`now`).
   bool same_value(std::string_view key, const std::string& stored, const std::string& now) const;
   // The largest number of nodes at any time, including those that join later.
   uint32_t max_nodes() const { return std::max(cluster.nodes, cluster.max_nodes); }

@@ -14,7 +14,7 @@ namespace hemiola {
 struct ResumeFlags {
   std::string path;  // empty: nothing to resume
   uint32_t epoch = 0;
-  uint32_t planned_workers = 0;  // the training data were cut for this many workers
+  uint32_t planned_workers = 0;  // the training data were divided into blocks for this many workers
   // Sequence numbers in this run's checkpoint folder: the checkpoint to resume from, and the newest
   // one. If they differ, the newer ones are damaged. Both are 0 when resuming from another folder.
   uint32_t number = 0, last = 0;
@@ -25,9 +25,11 @@ struct ResumeFlags {
 struct Flags {
   // Which run this is. One process decides it for all nodes of the job (runtime/run_choice.h).
   std::string run_folder;  // the run's folder; empty: it has none
-  bool named_out = false;  // the user chose the folder: use it even if other nodes do not
-  std::string mark;        // the run's random id; empty: nobody else knows the folder
-  std::string refusal;     // why the run cannot begin; nodes that join a running job ignore it
+  // The user has named the folder, so this node uses it even if other nodes have chosen a different
+  // one.
+  bool named_out = false;
+  std::string mark;     // the run's random id; empty: nobody else knows the folder
+  std::string refusal;  // why the run cannot begin; nodes that join a running job ignore it
   ResumeFlags resume;
 
   // What to print, as in Output (hemiola/events.h).
@@ -39,10 +41,10 @@ struct Flags {
   std::string events_file;
 
   // Which faults to inject, as in Faults (hemiola/config.h).
-  double stall_chance = 0;
+  double stall_chance = 0;  // the probability that a training step is delayed by `stall`
   Duration stall = milliseconds(50);
-  uint32_t throwing_node = 0;
-  uint64_t throwing_step = 0;
+  uint32_t throwing_node = 0;  // the workers of this node throw an exception
+  uint64_t throwing_step = 0;  // in this step, counted from 1; 0: never
 };
 
 inline Output output_of(const Flags& flags) {

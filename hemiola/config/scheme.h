@@ -1,6 +1,6 @@
-// The setting sync.scheme, which says how workers synchronise. There are two families: workers
-// either read and update single rows of shared tables, within a staleness bound, or each has a
-// replica of the whole model and the replicas are averaged.
+// The setting sync.scheme, which says how workers synchronise. There are two families: in one,
+// workers read and update single rows of shared tables (parameter matrices), within a staleness
+// bound. In the other, each worker has a replica of the whole model, and the replicas are averaged.
 #pragma once
 
 #include <optional>
@@ -16,7 +16,7 @@ struct Scheme {
   bool shared = false;                 // one node, whose workers update the same rows directly
   StalenessRule staleness;             // how old a row may be when it is read
   std::optional<AverageRule> average;  // empty if the scheme uses tables
-  bool rotate = false;                 // async, and partitions of rows move between nodes
+  bool rotate = false;                 // no staleness bound; partitions of rows move between nodes
 
   std::string name() const;
 };

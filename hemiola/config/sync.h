@@ -1,5 +1,5 @@
-// The section [sync]: how workers synchronise, which node holds a row, and how messages are
-// compressed.
+// The section [sync] of a job's settings: how workers synchronise, which node holds a row of a
+// parameter table, and how messages are compressed.
 //
 // Most of these settings depend on each other and on the workload, so they start out unset.
 // declare() binds them to their keys, the user's values are stored, and complete() then chooses the
@@ -31,14 +31,14 @@ struct SyncOptions {
   std::optional<Placement> placement;    // which nodes hold and cache a row
   std::optional<SamplingRule> sampling;  // how negative samples are drawn
   Updates updates = Updates::chosen;
-  uint32_t copies = 0;    // nodes that store each row; by default 2 if a node may be lost
+  uint32_t copies = 0;    // replication factor of rows; by default 2 if a node may be lost, else 1
   double cache_mb = 256;  // the memory of each node for copies of other nodes' rows
 
   bool strict = false;                          // two runs give the same result bit by bit
-  std::map<std::string, StalenessRule> tables;  // overrides the scheme for single tables
-  std::map<std::string, Placement> placements;  // overrides the placement for single tables
+  std::map<std::string, StalenessRule> tables;  // by table name: overrides the scheme
+  std::map<std::string, Placement> placements;  // by table name: overrides the placement
   RowCoding coding;        // compression of table rows, derived from average.codec
-  AverageOptions average;  // its codec (sync.compress) also applies to tables
+  AverageOptions average;  // for averaging replicas; its codec (sync.compress) is also for tables
 
   // Whether the scheme averages replicas of the whole model instead of sharing rows of tables.
   bool averages() const { return scheme->average.has_value(); }
@@ -55,13 +55,14 @@ void declare(Settings& s, SyncOptions& o);
 
 // What complete() has to know about the rest of the job.
 struct SyncContext {
-  Workload workload;
+  Workload workload;  // properties of the model that decide which schemes fit it
   uint32_t nodes = 1;
   bool may_lose = false;         // nodes may be lost or join while the job runs
   bool asks_for_tables = false;  // the user has written a setting that only tables have
 };
 
-// Whether the setting with this key applies only to schemes with tables.
+// Whether the setting with this key applies only to schemes that share rows of tables instead of
+// averaging replicas.
 bool is_of_tables(std::string_view key);
 
 // Chooses what the user left open. Throws Error for settings that contradict each other.

@@ -2,10 +2,12 @@
 //
 // Schedulers, scripts and the Python package all act on the exit code, so 0 must mean exactly one
 // thing: the job has done all its work, and its model is finite and completely saved. The protocols
-// report the end of a job as a JobOver (core/state_machine.h). Before they report one with `ok` and
-// without `early`, they establish the following:
+// report the end of a job as a JobOver (core/state_machine.h). It has `ok` unless something failed,
+// and `early` if the job is unfinished but can be resumed. Before they report a complete success,
+// they establish the following:
 //  - workers check the model and save it before they report that they have finished;
-//  - the job fails if lost rows had to be reset to initial values, unless the user allowed that;
+//  - the job fails if lost rows of the model had to be reset to initial values, unless the user
+//    allowed that;
 //  - a node that missed the end reads the outcome from the store that records the job's nodes.
 // Every way of running a job passes its JobOver to the functions below. docs/reference/endings.md
 // is the description for users.

@@ -1,12 +1,13 @@
 // Keeps NaN and infinity from spreading.
 //
-// One such value in an update turns every row that it is added to into NaN, and within a few steps
-// the whole model on all nodes. Afterwards nobody can tell where it came from. So each node checks
-// its own values at the moment when they leave it, in a message or in a file. The node that finds
-// one is then the node that computed it, and the other nodes' models stay intact.
+// One such value in an update turns every row of parameters that it is added to into NaN, and
+// within a few steps the whole model on all nodes. Afterwards nobody can tell where it came from.
+// So each node checks its own values at the moment when they leave it, in a message or in a file.
+// The node that finds one is then the node that computed it, and the other nodes' models stay
+// intact.
 //
-// If a protocol's state machine throws NonFiniteValue, NodeCore (core/node_core.h) discards its
-// messages and ends the job.
+// If a protocol's state machine throws NonFiniteValue, the node (core/node_core.h) discards the
+// messages that it was about to send and ends the job.
 #pragma once
 
 #include <cstddef>

@@ -9,11 +9,11 @@
 // leaves.
 //
 // A node that leaves gracefully stays in `leaving` until the members have started the new
-// generation, so that it can hand over its state. It owns no rows, and its workers have stopped.
-// Members and leaving nodes together are the participants (`parties` in the code). A participant's
-// position is its rank if it is a member, and the leaving nodes follow. For example, if node 1 of
-// the nodes 0 to 3 leaves, then nodes 0, 2 and 3 have the ranks 0, 1 and 2, and node 1 follows them
-// at position 3.
+// generation, so that it can hand over its state. It owns no rows of the model, and its workers
+// have stopped. Members and leaving nodes together are the participants (`parties` in the code). A
+// participant's position is its rank if it is a member, and the leaving nodes follow. For example,
+// if node 1 of the nodes 0 to 3 leaves, then nodes 0, 2 and 3 have the ranks 0, 1 and 2, and node 1
+// follows them at position 3.
 #pragma once
 
 #include <optional>

@@ -24,7 +24,7 @@ enum class StateMachineId : uint8_t {
   table = 2,    // parameter tables, whose rows are distributed over the nodes
   average = 3,  // averaging of model replicas
   files = 4,    // file transfer
-  steps = 5     // synchronous training in exact steps (hemiola/exact_steps.h)
+  steps = 5     // reproducible synchronous training (hemiola/exact_steps.h)
 };
 
 enum class Kind : uint16_t {
@@ -109,10 +109,12 @@ constexpr StateMachineId machine_of(Kind kind) {
   return static_cast<StateMachineId>(static_cast<uint16_t>(kind) >> 8);
 }
 
-// The position of a message in the stream between two nodes (core/streams.h).
+// The position of a message in the stream between two nodes, which allows resending after a
+// reconnection (core/streams.h).
 struct StreamHead {
-  uint32_t number = 0;  // in a mere acknowledgement: that of the last message sent before it
-  uint32_t acked = 0;   // the last message that the sender has received from the other side
+  // The message's sequence number. A message that only acknowledges repeats the previous number.
+  uint32_t number = 0;
+  uint32_t acked = 0;  // the last message that the sender has received from the other side
 };
 
 // A link keeps the order of its messages; messages over different links may overtake each other.

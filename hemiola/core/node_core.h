@@ -2,15 +2,15 @@
 // (core/state_machine.h). Both drivers use it: net/ with real sockets, and sim/ in the simulator.
 //
 // Its second purpose is to hide changes of the membership (the set of nodes in the job) from the
-// state machines that hold the model, which the code calls shared state. These are the state
-// machines for parameter tables, for averaged replicas and for exact (synchronous) steps:
+// state machines that hold the model. The code calls them the state machines of *shared state*.
+// There is one each for parameter tables, for averaged replicas and for exact (synchronous) steps:
 //
 // - They live for one generation, the time between two changes of the membership. After the notice
 //   (an event within the node) StopWorkers they get no more events, and on MembershipChanged the
 //   `renew` callback replaces them.
 // - They know nodes by their position in the membership (core/membership.h), so that members are
-//   always 0 to n - 1. Links and the cluster's state machine use NodeIds, which stay the same while
-//   other nodes come and go. NodeCore translates between the two.
+//   always 0 to n - 1. Network links and the state machine that manages the membership use NodeIds,
+//   which stay the same while other nodes come and go. NodeCore translates between the two.
 // - They get only messages of their own generation. Older ones are dropped, and newer ones are kept
 //   until their generation begins.
 //
@@ -58,6 +58,7 @@ class NodeCore {
  private:
   static constexpr size_t kMaxEarlyMessages = 100'000;
 
+  // These three route a notice, any event, and a message to the state machines that they concern.
   void notice(const Notice& notice, Instant now, Outbox& out);
   void deliver(Event& event, Instant now, Outbox& out);
   void arrived(MessageArrived& arrived, Instant now, Outbox& out);
@@ -76,7 +77,8 @@ class NodeCore {
   // True from StopWorkers until the next generation begins.
   bool parting_ = false;
   bool prepared_ = true;
-  // After a non-finite value, shared state gets no more events and is not renewed.
+  // Set when a state machine of shared state has found a NaN or an infinity. These state machines
+  // then get no more events and are not replaced.
   bool state_failed_ = false;
   // Events for state machines that have not been created yet.
   std::vector<std::pair<StateMachineId, Event>> held_events_;

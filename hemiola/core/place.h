@@ -15,8 +15,8 @@ struct Place {
   NodeId self;
   uint32_t nodes = 1;
   uint32_t workers_per_node = 1;
-  // The number of leaving nodes, which are shutting down gracefully. They own no rows any more, but
-  // still hand over their state. They are numbered after the members.
+  // The number of leaving nodes, which are shutting down gracefully. They own no rows of the model
+  // any more, but still hand over their state. They are numbered after the members.
   uint32_t leaving = 0;
 
   uint32_t parties() const { return nodes + leaving; }  // members and leaving nodes

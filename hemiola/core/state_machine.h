@@ -7,9 +7,10 @@
 // effects: net/ does so with real sockets and threads, and sim/ in virtual time with injected
 // faults. Both run the same protocol code.
 //
-// For example, a worker (a training thread) that needs a row of another node posts a Call. The
-// table's state machine gets CallPosted and appends a message to `sends`. When the answer comes as
-// MessageArrived, it appends the call to `completions`, and the driver wakes the worker.
+// For example, a worker (a training thread) that needs a row of parameters from another node posts
+// a Call. The state machine of the parameter tables gets CallPosted and appends a message to
+// `sends`. When the answer comes as MessageArrived, it appends the call to `completions`, and the
+// driver wakes the worker.
 //
 // The driver delivers one event at a time, and time does not advance while an event is handled.
 #pragma once
@@ -71,7 +72,7 @@ struct PeerUp {
 struct PeerLost {
   NodeId peer;
   std::string why;
-  bool final = false;  // the peer refused this node: do not dial again
+  bool final = false;  // the peer refused this node: do not connect again
   // The other end closed or reset the connection, as its kernel does when the process ends. A
   // connection that timed out says nothing about the process.
   bool closed = false;
@@ -88,8 +89,9 @@ struct Prepared {
   uint64_t digest = 0;
   uint64_t examples = 0;
   ErrorCode code = ErrorCode::invalid_input;  // of the error
-  // How many state machines keep the model. It is set only if the synchronisation scheme was chosen
-  // after loading, and then replaces ClusterOptions::state_machines. Nodes compare it too.
+  // How many state machines keep the model, and must be ready before work starts. It is 0 unless
+  // the synchronisation scheme was chosen after loading, and then replaces
+  // ClusterOptions::state_machines. Nodes compare it too.
   uint32_t state_machines = 0;
 };
 // The user or the system asks this node, or the whole job, to shut down gracefully.
@@ -109,8 +111,9 @@ struct StoreLost {
   std::string why;
 };
 
-// The state machine of the tables or replicas has found a NaN or an infinity, which it must not
-// send to other nodes (core/finite.h).
+// The model is kept either in tables, whose rows are spread over the nodes, or in replicas, whole
+// copies that are averaged. The state machine of the tables or replicas has found a NaN or an
+// infinity, which it must not send to other nodes (core/finite.h).
 struct StateFailed {
   std::string why;
   ErrorCode code = ErrorCode::diverged;
@@ -137,8 +140,8 @@ struct MembershipChanged {
 struct Connected {};
 // How many rows of failed nodes this node has restored as their new owner, by their source.
 struct RowsRecovered {
-  uint64_t from_backups = 0;
-  uint64_t from_checkpoint = 0;  // or an older copy; their latest updates are missing
+  uint64_t from_backups = 0;     // from the copies that other nodes keep
+  uint64_t from_checkpoint = 0;  // or from an older copy; their latest updates are missing
   uint64_t initial = 0;          // no copy was left: they have their initial values again
   uint64_t maybe_stale = 0;      // from backups, but may have moved to a failed node since
 

@@ -1,5 +1,6 @@
-// A worker's statistics about its accesses to tables: where the rows were, how stale they were, and
-// which nodes it waited for. They go into the run's summary, where they help to explain a slow run.
+// A worker's statistics about its accesses to tables (matrices of parameters whose rows are spread
+// over the nodes): where the rows were, how stale they were, and which nodes it waited for. They go
+// into the run's summary, where they help to explain a slow run.
 //
 // Each worker has its own counters, which are added up when it has finished. Counting therefore
 // costs only an increment without synchronisation, and is always on.
@@ -53,11 +54,11 @@ struct TableStats {
   uint64_t moved_rows = 0;   // rows that this node became the owner of
   uint64_t pulled_rows = 0;  // rows requested from other nodes
   uint64_t pushed_rows = 0;  // changed rows whose change was passed on to their owner
-  uint64_t bytes_out = 0;    // of requests and updates; answers count in the job's bytes_sent
+  uint64_t bytes_out = 0;    // of requests and updates; answers count only in the job's total
   StalenessHistogram staleness;
   Duration wait_rows;                // blocked until rows arrived
   Duration wait_clock;               // blocked until slower workers had advanced their clocks
-  std::vector<Duration> waited_for;  // by NodeId; the sum of both waits
+  std::vector<Duration> waited_for;  // by NodeId: both kinds of waiting that this node caused
 
   // Records that the worker has waited this long for `node`.
   void blame(NodeId node, Duration time) {

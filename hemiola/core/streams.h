@@ -13,9 +13,9 @@
 // The two numbers form the StreamHead (core/message.h). A protocol's state machine uses one of two
 // interfaces, both of which append the messages to send to an Outbox (core/state_machine.h):
 // - With send() and accept(), the StreamHead is at the start of each body.
-// - With admit() before an event and send_all() after it, the StreamHead travels in the envelope.
-//   One body can then go to many nodes, and the code between these calls sees links that never lose
-//   or repeat a message.
+// - With admit() before an event and send_all() after it, the StreamHead travels in the envelope
+//   (the header that the transport adds to a body). One body can then go to many nodes, and the
+//   code between these calls sees links that never lose or repeat a message.
 #pragma once
 
 #include <deque>
@@ -56,8 +56,8 @@ class Streams {
   // on, except those to `self`.
   void send_all(NodeId self, size_t first, Outbox& out);
 
-  // Sends a bare acknowledgement if anything is unacknowledged, and either `now` is set or many
-  // messages or bytes have accumulated.
+  // Sends a bare acknowledgement if anything is unacknowledged, and either `now` is set or
+  // kMessagesPerAck messages or kBytesPerAck bytes have accumulated.
   void acknowledge(NodeId to, bool now, Outbox& out);
 
   // Our messages that the peer has not acknowledged yet, oldest first.

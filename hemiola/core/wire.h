@@ -41,6 +41,7 @@ class Writer {
     return *this;
   }
 
+  // Writes the number of values, and then the values.
   template <Packed T>
   Writer& put_all(std::span<const T> values) {
     put(static_cast<uint32_t>(values.size()));
@@ -140,6 +141,7 @@ class Reader {
 
   size_t left() const { return bytes_.size() - at_; }
   bool ok() const { return ok_; }
+  // Whether all reads have succeeded and no bytes are left.
   bool finished() const { return ok_ && left() == 0; }
 
  private:

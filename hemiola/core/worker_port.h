@@ -2,8 +2,9 @@
 // implement its node's protocols (core/state_machine.h).
 //
 // Training code is easiest to write with blocking calls, but state machines never block. A worker
-// therefore posts a Call and waits for it through a WorkerPort. In net/ the worker is a thread and
-// in sim/ it is a fiber, so the same training code runs in real and in virtual time.
+// therefore posts a Call (a request to one state machine, with room for the answer) and waits for
+// it through a WorkerPort. On a real network (net/) the worker is a thread, and in the simulator
+// (sim/) it is a fiber, so the same training code runs in real and in virtual time.
 #pragma once
 
 #include "hemiola/core/state_machine.h"

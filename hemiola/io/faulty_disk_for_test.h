@@ -171,9 +171,11 @@ class FaultyDisk final : public FileStore {
     return EIO;
   }
 
+  // The key of a folder in undo_.
   static std::string key_of(const std::string& folder) {
     return std::filesystem::weakly_canonical(folder).string();
   }
+  // Records how lose_power() can undo a change to `path`, until its folder is synced.
   void undo_in(const std::string& path, std::function<void()> undo) const {
     const std::string folder = std::filesystem::path(path).parent_path();
     undo_[key_of(folder.empty() ? "." : folder)].push_back(std::move(undo));
@@ -187,7 +189,7 @@ class FaultyDisk final : public FileStore {
   mutable std::mutex mutex_;
   mutable Random random_;
   mutable uint64_t calls_ = 0;
-  mutable bool dead_ = false;
+  mutable bool dead_ = false;                         // a crash has occurred
   mutable std::map<std::string, uint64_t> unsynced_;  // by file: its durable bytes
   mutable std::map<std::string, std::vector<std::function<void()>>> undo_;  // by folder
 };

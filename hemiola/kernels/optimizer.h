@@ -1,4 +1,5 @@
-// One step of a row optimizer (core/row_optimizer.h) on one row.
+// One step of an optimizer such as AdaGrad or Adam (core/row_optimizer.h) on one row of a table,
+// which is a matrix of parameters that is distributed over the nodes.
 //
 // The node that owns a row applies each gradient, and a node with a cached copy applies the same
 // step to its copy. Both must get the same bits on any machine, so products are not fused into sums
@@ -23,7 +24,8 @@ struct OptimizerStep {
 OptimizerStep optimizer_step(const RowOptimizer& optimizer, float learning_rate, uint64_t push);
 
 // `row` has `dim` values followed by the optimizer's state, and `gradient` has `dim` floats. Other
-// threads may read the row meanwhile. REQUIRES: !optimizer.adds().
+// threads may read the row meanwhile. REQUIRES: the optimizer's kind is not `add`, which merely
+// adds updates to rows.
 void apply_gradient(const RowOptimizer& optimizer, OptimizerStep step, float* row,
                     const float* gradient, size_t dim);
 

@@ -1,5 +1,7 @@
 // The optimizers for the rows of a table (core/row_optimizer.h), compiled for one instruction set;
-// optimizer.cc selects them. This header must not contain inline functions (see vec_kernels.h).
+// optimizer.cc selects the version that suits the processor. This header must not contain inline
+// functions, because files that are compiled for different instruction sets include it (see
+// vec_kernels.h).
 #pragma once
 
 #include <cstddef>

@@ -26,7 +26,7 @@ class SimdTest : public testing::TestWithParam<Simd> {
   INSTANTIATE_TEST_SUITE_P(Simd, Suite, testing::Values(Simd::baseline, Simd::avx2, Simd::avx512), \
                            Suite::name_of)
 
-// The plain kernels and all that this machine can run.
+// Returns the plain C++ version of the kernels K, and every SIMD version that this machine can run.
 template <class K>
 std::vector<const K*> all_kernels() {
   std::vector<const K*> all = {&K::plain};

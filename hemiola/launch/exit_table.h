@@ -1,4 +1,4 @@
-// The table that is printed after a job in which nodes were lost, left or were restarted. It comes
+// The table that is printed after a job in which nodes failed, left or restarted. It comes
 // from the supervisor (supervisor.h), the process that starts the nodes. It has one line for each
 // process.
 #pragma once

@@ -16,7 +16,8 @@
 namespace hemiola {
 
 // Throws Error if `cluster.rendezvous` or `cluster.secret_file` is invalid, even if this run would
-// not use it. `launched` is true if a launcher or --hosts has determined the set of nodes.
+// not use it. `launched` is true if an external launcher or the command-line flag --hosts has
+// determined the set of nodes.
 void check_connection_options(const EngineConfig& config, bool launched);
 
 // The words of the variable HEMIOLA_SETTINGS, each of the form key=value. External launchers pass
@@ -30,9 +31,9 @@ std::vector<NamedSetting> settings_in(const Environment& environment);
 NodePlace external_place(const LaunchPlace& launched, const EngineConfig& config,
                          EventStream& events);
 
-// Without an external membership store, node 0 holds the membership (the list of the job's nodes),
-// and the job ends with it. If the job would survive the loss of other nodes, this logs a warning
-// that says what to set.
+// Without an external store such as etcd, node 0 holds the membership (the list of the job's
+// nodes), and the job ends with it. If the job would survive the loss of other nodes, this logs a
+// warning that says what to set.
 void warn_if_job_depends_on_node_0(const EngineConfig& config, EventStream& events);
 
 }  // namespace hemiola

@@ -1,7 +1,7 @@
 // The end of a supervised job: its exit code, and the explanation for the user.
 //
 // When a job fails, most of its processes end with an error, but usually one of them is the cause
-// and the others only follow. The supervisor, which has started them, records the facts below while
+// and the others only follow. The supervisor, which has started them, fills in a JobResult while
 // the job runs. Once all processes have ended, conclude() finds the cause and reports each distinct
 // reason once.
 #pragma once
@@ -22,7 +22,7 @@ struct JobResult {
   bool stopped_early = false;  // it did so on request, before all work was done
   bool any_left = false;       // some node has left while the job continued
   int interrupt_signal = 0;    // the signal that the supervisor has received; 0: none
-  const NodeProcess* first_failed = nullptr;
+  const NodeProcess* first_failed = nullptr;  // the first process whose failure ended the job
 };
 
 // True if the process was killed or was removed from the job, or has lost its peers. The job itself

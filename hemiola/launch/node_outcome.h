@@ -1,9 +1,9 @@
 // What a node tells its supervisor, which is the process that has started it.
 //
 // The supervisor must know whether a process has finished the job, has left it, was removed from it
-// or has failed. An exit code cannot say this, because a user program has exit codes of its own and
-// may keep running long after the job. So a node reports on its control connection, a socket to the
-// supervisor:
+// or has failed. An exit code cannot say this, because the user's training program has exit codes
+// of its own and may keep running long after the job. So a node reports on its control connection,
+// a socket to the supervisor:
 //
 //   'j'                            it joins the job, and must later report an outcome
 //   'f'                            it has seen the end of the job and is writing its results
@@ -31,6 +31,7 @@ struct NodeOutcome {
   std::string reason;                      // of a failure; it is printed, but never interpreted
 };
 
+// The outcome of a node for which the job has ended, or which has thrown `error`.
 NodeOutcome node_outcome(const JobOver& over);
 NodeOutcome node_outcome(const std::exception& error);
 
@@ -60,7 +61,8 @@ inline constexpr int kFirstWrapperCode = 240;
 // wrapper uses it for a command that was killed.
 inline constexpr int kLostOverSsh = 255;
 
-// These conversions keep the status. They drop the reason, and every code except job_over.
+// These conversions keep the status. They drop the reason, and every ErrorCode except job_over (the
+// node came after the job had finished).
 int wrapper_code_of(const NodeOutcome& outcome);
 std::optional<NodeOutcome> outcome_of_wrapper_code(int code);
 

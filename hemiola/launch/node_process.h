@@ -5,14 +5,14 @@
 // requests, and combines what it has reported (node_outcome.h) with its exit status into one answer
 // to "how has this node ended?":
 //  - If it has reported an outcome, that counts, whatever its exit code is. The exception is a
-//    non-zero exit after a success, which is a failure of the program.
+//    non-zero exit after a success, which counts as a failure.
 //  - Otherwise a user program has succeeded if it exits with 0 and has never joined the job. It was
 //    killed if SIGKILL or SIGTERM has ended it, and in all other cases it has failed.
 //  - A built-in node (`hemiola node`) counts as killed whenever a signal has ended it.
 //
-// A user program (one that is written against Hemiola's API) runs in a process group of its own, so
-// that signals reach the children of a script and these end with it. A built-in node stays in the
-// supervisor's group, where Ctrl-Z reaches it.
+// A user program (a user's own training code) runs in a process group of its own, so that signals
+// reach the children of a script and these end with it. A built-in node stays in the supervisor's
+// group, where Ctrl-Z reaches it.
 #pragma once
 
 #include <sys/types.h>
@@ -33,7 +33,7 @@ namespace hemiola {
 
 // What to run, and where.
 struct NodeCommand {
-  std::vector<std::string> words;
+  std::vector<std::string> words;  // the executable and its arguments
   int output = -1;      // the descriptor for its standard output; -1: that of this process
   std::string host;     // empty: this machine, and the remaining fields are unused
   std::string ssh;      // the ssh command with its options
@@ -44,7 +44,7 @@ struct NodeCommand {
 class NodeProcess {
  public:
   using Clock = std::chrono::steady_clock;
-  // The bytes that net::LeaveRequests understands.
+  // What the supervisor can ask of a node. Each is sent as one byte (net/leave_requests.h).
   enum class Request : char { leave = 'l', end_job = 'e' };
 
   // Starts the process, which is killed if this one ends. Throws Error.
@@ -72,8 +72,9 @@ class NodeProcess {
   // Returns true once, when the process has ended. Does not block.
   bool reap();
 
-  // As of the last read_reports(). Over ssh only the outcome is known, and only after the end.
-  // finishing() means that the node has seen the end of the job.
+  // As of the last read_reports(). joined() means that the node has joined the job. Over ssh only
+  // the outcome is known, and only after the end. finishing() means that the node has seen the end
+  // of the job.
   bool joined() const { return !user_program_ || reports_.joined(); }
   bool finishing() const { return reports_.finishing(); }
   const std::optional<NodeOutcome>& outcome() const { return reports_.outcome(); }
@@ -109,7 +110,7 @@ class NodeProcess {
   bool killed_by_supervisor() const { return killed_by_supervisor_; }
   bool killed() const;    // by a signal, or because ssh has lost its host
   int exit_code() const;  // as a shell shows it: 128 plus the number for a signal
-  // The node's status in the terms of core/exit_status.h; -1 if it was killed.
+  // How the node has ended, as one of the exit codes in core/exit_status.h; -1 if it was killed.
   int status() const;
   // The cause that it has reported. Over ssh this is more exact than the code in outcome().
   ErrorCode error_code() const;
@@ -121,13 +122,14 @@ class NodeProcess {
   bool succeeded_without_job() const;
 
   std::string end_sentence() const;  // a message that names the node
-  std::string end_phrase() const;    // a few words for the exit table
+  std::string end_phrase() const;    // a few words, for a list of how all processes ended
 
  private:
   [[noreturn]] void exec_in_child(int control, pid_t parent, const NodeOrder& order,
                                   const NodeCommand& command) const;
   bool has_own_group() const { return user_program_ && !remote_; }
   bool has_output_backlog() const { return running_ && output_.size() >= WriteQueue::kCapacity; }
+  // Reads what the wrapper on the remote host has sent.
   void read_link();
   void record_end();
 
@@ -141,7 +143,7 @@ class NodeProcess {
   NodeReports reports_;
   std::optional<RemoteLink> link_;  // on control_, while a remote process runs
   std::string output_, events_;
-  std::optional<ErrorCode> relayed_code_;
+  std::optional<ErrorCode> relayed_code_;  // the error code that the remote wrapper has forwarded
   std::vector<Outbox::Proposal> proposals_;
   bool stopped_remotely_ = false;  // according to the wrapper's last heartbeat
   int wait_status_ = 0;

@@ -51,6 +51,7 @@ class LaunchPlaces {
   const std::string& host(uint32_t node) const;
   bool by_tcp() const { return !options_.hosts.empty() || config_.connections.tcp; }
   std::string next_unix_address(uint32_t node);
+  // Adds environment variables such as RANK.
   void add_rank_variables(NodeOrder& order, uint32_t restarts) const;
 
   const PrivateFolder folder_;
@@ -60,7 +61,7 @@ class LaunchPlaces {
   bool hosts_are_local_ = true;
   std::optional<Membership> held_membership_;
   NodeOrder common_;                             // the part that is the same for all nodes
-  std::map<uint32_t, uint32_t> addresses_used_;  // by node
+  std::map<uint32_t, uint32_t> addresses_used_;  // by node: how many addresses it has had
 };
 
 }  // namespace hemiola

@@ -1,8 +1,10 @@
-// Brings the events of a node on another host into the file of `--events`, which is on the
-// supervisor's machine.
+// Brings the events of a node on another host into the file of `--events`, which is on the machine
+// of the supervisor, the process that has started the nodes. An event is a line of JSON that
+// reports the progress of a run.
 //
-// The node writes its events as it always does, but into a FIFO. Its wrapper (remote_link.h) reads
-// them and sends them to the supervisor, which appends them to the file:
+// The node writes its events as it always does, but into a FIFO. Its wrapper, the process that runs
+// it on that host (remote_link.h), reads them and sends them to the supervisor, which appends them
+// to the file:
 //
 //   node -- EventFifo -- wrapper -- ssh -- supervisor -- RelayedEventFile
 //
@@ -32,7 +34,7 @@ class EventFifo {
   std::string partial_line_;
 };
 
-// Like json_lines_listener(), it drops what cannot be written.
+// Appends the received lines to the file. It drops what cannot be written.
 class RelayedEventFile {
  public:
   // REQUIRES: the file exists, or `path` is empty, which drops everything.

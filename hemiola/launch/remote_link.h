@@ -57,12 +57,13 @@ class WriteQueue {
 
 struct LinkFrame {
   enum class Kind : char {
-    heartbeat = 'h',   // from the wrapper, the payload is not empty while the node is stopped
-    request = 'r',     // to the wrapper: a NodeProcess::Request
+    heartbeat = 'h',   // both ways; the wrapper's has a payload while the node is suspended
+    request = 'r',     // to the wrapper: asks the node to leave, or to end the job
     membership = 'm',  // to the wrapper: the current one, which also answers a proposal
     proposal = 'p',    // to the supervisor
     output = 'o',      // to the supervisor: what the node has written to its standard output
-    events = 'e',      // to the supervisor: whole lines of the node's events (remote_events.h)
+    // To the supervisor: the node's log of events, in whole lines (remote_events.h).
+    events = 'e',
     error_code = 'c',  // to the supervisor: one byte, the ErrorCode of the node's outcome
   };
   Kind kind{};

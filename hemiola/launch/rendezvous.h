@@ -1,6 +1,6 @@
 // Finding a node's rank and the address of node 0 in the environment variables of an external
-// launcher. The entry point, find_place(), is public (hemiola/launch.h). It is a pure function of
-// the variables, so every launcher can be tested without being installed.
+// launcher such as srun or mpirun. The entry point, find_place(), is public (hemiola/launch.h). It
+// is a pure function of the variables, so every launcher can be tested without being installed.
 #pragma once
 
 #include <string>

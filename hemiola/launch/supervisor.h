@@ -34,12 +34,13 @@ namespace hemiola {
 
 // Finds the newest usable checkpoint of the run; the supervisor calls it before it restarts all
 // nodes. If there is none, it may either return an empty result or throw Error. In both cases the
-// job restarts from where its previous start began.
+// job restarts from the same state as at its previous start.
 using FindCheckpoint = std::function<ResumeFlags()>;
 
 // Runs the job with config.cluster.nodes processes and returns its exit code, after printing the
-// reasons for a failure. It leaves no process, socket or temporary folder behind, and the four
-// signals above stay blocked. Throws Error. REQUIRES: this process has no other thread.
+// reasons for a failure. `flags` say which run this is, how much to print and which faults to
+// inject. It leaves no process, socket or temporary folder behind, and the four signals above stay
+// blocked. Throws Error. REQUIRES: this process has no other thread.
 int supervise(const EngineConfig& config, const Flags& flags, const LaunchOptions& options,
               const FindCheckpoint& newest);
 

@@ -1,4 +1,5 @@
-// A node's end of the control connection to the supervisor that has started its process.
+// A node's end of the control connection to the supervisor, the process that has started the node
+// and watches it.
 //
 // The supervisor passes the connection's file descriptor in HEMIOLA_CONTROL_FD, so the node may be
 // the command itself or a process that a shell script has started. Typical use:
@@ -23,8 +24,8 @@ namespace hemiola {
 class SupervisorLink {
  public:
   // Returns nullptr if no supervisor has started this process. Throws Error if the order cannot be
-  // read, for example because an earlier program of the same script has taken it, and on a second
-  // call, because a process takes part in only one job.
+  // read, for example because an earlier command in the same script has consumed it. It also throws
+  // on a second call, because a process takes part in only one job.
   //
   // The call tells the supervisor that this process joins the job. From then until report(), the
   // supervisor sends requests on fd() instead of passing signals on, and it treats an exit as a
@@ -38,9 +39,9 @@ class SupervisorLink {
   // stays open until the process ends.
   int fd() const { return fd_; }
 
-  // Reports how the job has ended for this node. Call it when the results are on disk, because the
-  // supervisor takes a success to mean that they are. The supervisor prints the reason of a
-  // failure.
+  // Reports how the job has ended for this node. Call it when the run's outputs, such as the model,
+  // are on disk, because the supervisor takes a success to mean that they are. The supervisor
+  // prints the reason of a failure.
   void report(const JobOver& over);
   // Reports an error that has kept the node from joining the job, or from completing it.
   void report(const std::exception& error);

@@ -16,8 +16,8 @@ bool runs_python(const std::vector<std::string>& command);
 
 // PyTorch and NumPy start one thread per core unless this variable says otherwise, and the rounding
 // of their results depends on the number of threads. The supervisor therefore gives it the same
-// value in all Python processes: its own value, or else 1. A share of the cores would make the
-// result depend on the number of nodes and on the machines.
+// value in all Python processes: the value in the supervisor's environment, or else 1. Dividing the
+// cores among the nodes would make the results depend on the number of nodes and on the machines.
 inline constexpr const char* kThreadCountVariable = "OMP_NUM_THREADS";
 
 }  // namespace hemiola

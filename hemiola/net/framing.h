@@ -53,7 +53,7 @@ class FrameParser {
   // Where to put the next bytes of the stream, in order; the second part may be empty. Call it only
   // after next() has returned nothing. REQUIRES: error().empty().
   std::array<std::span<std::byte>, 2> space();
-  void filled(size_t bytes);
+  void filled(size_t bytes);  // reports how many bytes were put into space()
 
   // Returns the next complete message. Returns nullopt if more bytes are needed, or if the stream
   // is corrupt; then error() says why.
@@ -66,9 +66,10 @@ class FrameParser {
   }
 
  private:
+  // Verifies the body's checksum and builds the message.
   std::optional<Envelope> finish(const FrameHeader& header, Bytes body);
   bool parse_header(const std::byte* at, FrameHeader& header);
-  bool block_is_ours() const;
+  bool block_is_ours() const;  // no slice of the block is alive, so it can be reused
   void fail(std::string why) { error_ = std::move(why); }
 
   NodeId peer_;

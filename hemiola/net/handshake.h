@@ -26,7 +26,9 @@
 
 namespace hemiola::net {
 
-// Why a connection is refused. Most values name the property on which the two nodes disagree.
+// Why a connection is refused. Most values name the property on which the two nodes disagree;
+// `nodes` is their number, and `rank` is a NodeId. `busy` means that they already have a
+// connection.
 enum class Refusal : uint8_t { none, version, job, nodes, secret, rank, encryption, busy };
 
 // One message of the handshake, packed and little-endian. `magic`, `version` and `step` keep their
@@ -93,7 +95,9 @@ class Handshake {
   Outcome on_hello(const Block& block);
   Outcome on_proof(const Block& block, bool taken);
   Outcome refuse(Refusal refusal, const Block& theirs) const;
+  // Why the peer's hello must be refused, or Refusal::none.
   Refusal judge(const Block& hello) const;
+  // The text for Outcome::why. `by_them` is set if it is the peer that has refused.
   std::string sentence(Refusal refusal, const Block& theirs, bool by_them) const;
   // The HMAC of `purpose`, the job's name and both hellos.
   std::array<uint8_t, 32> seal(const char* purpose) const;
@@ -104,6 +108,7 @@ class Handshake {
   NodeId peer_;
   bool dialled_;
   Block::Step expected_ = Block::Step::hello;
+  // The two hellos.
   Block mine_;
   Block theirs_;
 };

@@ -48,11 +48,12 @@ class LeaveRequests {
     launcher
   };
 
-  // `control` is a file where the launcher writes 'l' (leave when the job can spare this node),
-  // 'p' (leave, because the machine is being preempted) or 'e' (end the job). When it closes, the
-  // launcher is gone and this process ends at once. -1: none.
+  // `control` is a file descriptor to which the launcher writes 'l' (leave when the job can spare
+  // this node), 'p' (leave, because the machine is being preempted) or 'e' (end the job). When it
+  // closes, the launcher is gone and this process ends at once. Pass -1 if there is no launcher.
   explicit LeaveRequests(From from, int control = -1);
-  // For a node in another program's process: that program keeps its signals, and calls asked().
+  // For a node that is embedded in an application's process. The application handles the signals
+  // itself, and calls asked().
   LeaveRequests() : from_(From::launcher), control_(-1) {}
   ~LeaveRequests();
   LeaveRequests(const LeaveRequests&) = delete;
@@ -68,7 +69,7 @@ class LeaveRequests {
   // Call this when the node has seen the end of its job. The process is then shutting down anyway,
   // so later requests are ignored and the launcher is told to wait for it.
   void finish();
-  static constexpr char kFinishing = 'f';
+  static constexpr char kFinishing = 'f';  // the byte that finish() sends to the launcher
 
  private:
   void watch();
@@ -78,11 +79,11 @@ class LeaveRequests {
   const From from_;
   const int control_;
   std::optional<StopSignals> signals_;
-  Fd stop_;
+  Fd stop_;           // becomes readable when the thread should end
   std::mutex mutex_;  // guards listener_ and waiting_
   std::function<void(LeaveAsked)> listener_;
-  std::optional<LeaveAsked> waiting_;
-  SignalTimes times_;  // for the thread only
+  std::optional<LeaveAsked> waiting_;  // a request that is kept until there is a listener
+  SignalTimes times_;                  // for the thread only
   std::thread thread_;
 };
 

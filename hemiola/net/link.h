@@ -29,9 +29,9 @@ constexpr bool is_bulk(Kind kind) { return machine_of(kind) == StateMachineId::s
 // A message that has not been framed yet.
 struct WaitingMessage {
   Kind kind;
-  Generation generation;
+  Generation generation;  // the version of the set of nodes under which it is sent
   Bytes body;
-  StreamHead stream;
+  StreamHead stream;  // its position in the stream of messages between the two nodes
 };
 
 class Link {
@@ -72,7 +72,7 @@ class Link {
   void end_sending();
 
  private:
-  static constexpr size_t kTurnBytes = 4 << 20;
+  static constexpr size_t kTurnBytes = 4 << 20;  // receive() stops after about this much
   // The most that the kernel holds unsent once the link has carried a bulk message. Bytes that are
   // in flight do not count, so this does not limit the TCP window.
   static constexpr int kUnsentBytes = 256 << 10;
@@ -84,7 +84,7 @@ class Link {
   void parse(size_t bytes, const std::function<void(Envelope&&)>& sink);
   void flush_plain();
   void flush_tls();
-  bool flush_records();
+  bool flush_records();  // sends the TLS records that are already encrypted
   void fail_by_peer(std::string why);
   void fail_with_error(int error);
   void fail_in_tls();
@@ -95,7 +95,7 @@ class Link {
   SendQueue queue_;                          // all messages but the bulk ones
   std::deque<WaitingMessage> waiting_bulk_;  // may still be overtaken
   SendQueue started_bulk_;                   // whole frames, which are sent before anything else
-  bool limits_unsent_ = false;
+  bool limits_unsent_ = false;               // kUnsentBytes has been set on the socket
   bool bulk_progress_ = false;
   std::unique_ptr<TlsSession> tls_;
   bool blocked_ = false;

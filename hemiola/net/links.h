@@ -1,5 +1,6 @@
 // Manages all connections of one node: its listener, outgoing connection attempts, incoming
-// connections that are not yet authenticated ("strangers"), and one link to each peer.
+// connections that are not yet authenticated ("strangers"), and one link (an authenticated
+// connection) to each peer.
 //
 // Until a connection has proved that it knows the job's secret, it costs only a file descriptor and
 // a few hundred bytes. At most `max_strangers` may try at once, for at most `hello_ms` each.
@@ -25,7 +26,7 @@
 namespace hemiola::net {
 
 struct LinksOptions {
-  Identity identity;
+  Identity identity;  // what this node says and proves about itself in the handshake
   TlsSettings tls;
   size_t max_frame_bytes = size_t{256} << 20;
   // The most that is queued for a peer that is still being dialled.
@@ -66,14 +67,14 @@ class Links {
   void hang_up(NodeId peer);
 
   // Queues a message for the next flush(). If there is no link yet, the message waits while the
-  // peer is being dialled, else it is dropped. Throws Error if the body exceeds a frame.
+  // peer is being dialled, else it is dropped. Throws Error if the body exceeds max_frame_bytes.
   void send(NodeId to, Kind kind, Generation generation, Bytes body, StreamHead stream = {});
 
   // Handles the epoll events of the socket that is registered with the poller under `token`.
   void ready(uint64_t token, uint32_t events, Instant now);
   // Continues to read from the sockets that had more data than one pass of the loop may read.
   void read_on(Instant now);
-  bool has_more() const { return !reading_.empty(); }
+  bool has_more() const { return !reading_.empty(); }  // whether read_on() has work to do
 
   void flush();
   // Closes broken connections and tells the sink. Returns true if there were any.
@@ -102,10 +103,13 @@ class Links {
   Connection& open(Fd fd, bool tcp, Handshake handshake, std::string where, Instant now);
   void accept_all(Instant now);
   void attempt(NodeId peer, Instant now);
+  // A non-blocking connect() has ended. If it has succeeded, this begins the handshake.
   void connected(Connection& connection);
   void read_handshake(Connection& connection, Instant now);
   void on_handshake_block(Connection& connection, Instant now);
+  // The handshake has succeeded: makes this connection the peer's link, replacing an older one.
   void commit(Connection& connection, Instant now);
+  // The link can carry messages: sends those that have waited, and tells the sink.
   void up(Connection& connection, Instant now);
   void receive(Connection& connection, bool to_the_end, Instant now);
   void arrived(Connection& connection, Envelope&& envelope);

@@ -45,12 +45,12 @@ struct NodeOptions {
   size_t high_water_bytes = size_t{64} << 20;
   size_t max_frame_bytes = size_t{256} << 20;  // the longest message
   int join_ms = 60'000;                        // to reach a peer
-  int hello_ms = 5'000;                        // for a connection to authenticate itself
+  int hello_ms = 5'000;                        // for a new connection to authenticate itself
   int silence_ms = 15'000;    // after this time, a machine that does not respond counts as lost
   int spin_us = 20;           // how long a waiting worker polls before it sleeps
   int flush_ms = 2'000;       // at the end: to send what is queued, and for peers to close
-  size_t max_strangers = 64;  // connections that are not authenticated yet
-  uint16_t wire_version = kWireVersion;  // tests set others
+  size_t max_strangers = 64;  // limit on connections that are not authenticated yet
+  uint16_t wire_version = kWireVersion;  // of the protocol; only tests change it
 
   // Called by the thread that runs the loop, so it must not block. Empty: no log.
   std::function<void(Level, std::string_view)> log;
@@ -65,13 +65,13 @@ struct NodeStats {
   std::atomic<uint64_t> messages_sent{0};
   std::atomic<uint64_t> bytes_received{0};
   std::atomic<uint64_t> messages_received{0};
-  std::atomic<uint64_t> backlog_bytes{0};  // also shrinks
+  std::atomic<uint64_t> backlog_bytes{0};  // queued for sending; the only one that also shrinks
 };
 
 class Node final : private LinkSink {
  public:
-  // worker_main runs in a separate thread for each worker that the membership gives this node, and
-  // again in new threads under each later membership.
+  // worker_main runs in a separate thread for each of this node's workers, and again in new threads
+  // after each change of the membership. Its WorkerPort is the worker's interface to the node.
   Node(NodeOptions options, Listener listener, std::unique_ptr<NodeCore> core,
        std::function<void(WorkerPort&)> worker_main);
   ~Node() override;
@@ -79,8 +79,8 @@ class Node final : private LinkSink {
   Node& operator=(const Node&) = delete;
 
   // Runs the job in the calling thread, starting with a timer event that makes the cluster state
-  // machine join the job. When it returns, all workers have ended and all links are closed. Call it
-  // once.
+  // machine, which manages the membership, join the job. When it returns, all workers have ended
+  // and all links are closed. Call it once.
   JobOver run();
 
   // Ends the job on this node as failed, so that run() returns `reason`. From any thread, also
@@ -123,7 +123,7 @@ class Node final : private LinkSink {
 
   // These require the loop lock.
   void handle(Event event);
-  void carry_out();
+  void carry_out();  // performs the effects that the state machines have put into out_
   void complete(Call& call);
   // A Notice is an event that a state machine emits for its own node, such as JobStarted.
   void on_notice(const Notice& notice);
@@ -137,7 +137,7 @@ class Node final : private LinkSink {
   void take_external_events();
   bool halted() const { return over_ || parting_; }
   void job_over(JobOver how);
-  void process();
+  void process();  // does all work that is pending, by repeating process_once()
   void process_once(bool& more);
   bool take_calls();
   void poll_events();
@@ -153,9 +153,10 @@ class Node final : private LinkSink {
   void post(WorkerThread& worker_thread, Call& call);
   void wait(WorkerThread& worker_thread, Call& call);
   void sleep(Duration time);
+  // Runs the loop as the driver, until the call is complete.
   void drive(WorkerThread& worker_thread, Call& call);  // requires the loop lock
   size_t spin_for_events(std::span<epoll_event> events);
-  void return_loop();  // releases the loop lock
+  void return_loop();  // hands the loop back to the thread in run(), and releases the loop lock
   void run_worker(WorkerThread& worker_thread);
 
   const NodeOptions options_;
@@ -170,7 +171,7 @@ class Node final : private LinkSink {
   Instant now_;
   std::priority_queue<Timer, std::vector<Timer>, std::greater<>> timers_;
   uint64_t timers_made_ = 0;
-  Instant armed_;
+  Instant armed_;  // when the poller's timer will fire
   bool timer_due_ = false;
   // Calls taken from posted_, in order; those before taken_first_ are handled.
   std::vector<Call*> taken_;
@@ -186,9 +187,9 @@ class Node final : private LinkSink {
 
   const std::function<void(WorkerPort&)> worker_main_;
   std::atomic<Call*> posted_{nullptr};  // a stack: the last call comes first
-  std::atomic<bool> throttled_{false};
-  std::atomic<bool> over_{false};
-  std::atomic<bool> parting_{false};  // the workers must stop, because the membership changes
+  std::atomic<bool> throttled_{false};  // back pressure is on; see NodeOptions::high_water_bytes
+  std::atomic<bool> over_{false};       // the job has ended on this node
+  std::atomic<bool> parting_{false};    // the workers must stop, because the membership changes
   std::atomic<uint32_t> live_workers_{0};
   std::atomic<bool> interrupted_{false};
   std::atomic<bool> stop_requested_{false};

@@ -1,10 +1,11 @@
 // Waits for sockets, for a timer, or for a wake-up ("kick") from another thread.
 //
 // Two kinds of thread wait here, and an event should wake only one of them. So there are two nested
-// epoll instances. The inner one holds the sockets and the timer; a worker that runs the event loop
-// (the driver) waits on it directly. The loop's own thread waits on the outer one, called the
-// *gate* because it can be opened and closed: it reports the inner events only while it is open. A
-// driver closes the gate, and then knows that its events wake no other thread. The inner events are
+// epoll instances. The inner one holds the sockets and the timer. A training thread may run the
+// event loop itself while it waits for an answer; it is then called the *driver*, and waits on the
+// inner instance directly. The loop's own thread waits on the outer one, called the *gate* because
+// it can be opened and closed: it reports the inner events only while it is open. A driver closes
+// the gate, and then knows that its events wake no other thread. The inner events are
 // edge-triggered.
 //
 // Thread safety: any thread may call the kicks, wait_at_gate() and now(). The other methods are
@@ -53,7 +54,7 @@ class Poller {
 
  private:
   int64_t start_ns_;
-  Fd inside_;
+  Fd inside_;  // the inner epoll instance
   Fd gate_;
   Fd loop_kick_;
   Fd driver_kick_;

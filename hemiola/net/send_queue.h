@@ -36,7 +36,7 @@ class SendQueue {
     size_t size;
   };
 
-  // Copies into the current chunk; REQUIRES: size <= kChunkBytes.
+  // Copies into chunk_, the buffer for small messages. REQUIRES: size <= kChunkBytes.
   void gather(std::span<const std::byte> bytes);
 
   std::vector<Segment> segments_;

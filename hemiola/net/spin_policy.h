@@ -3,8 +3,8 @@
 //
 // Sleeping and being woken costs both processes a few microseconds, and tens of microseconds on an
 // idle core, which is often more than the answer takes. But polling without success wastes the
-// whole polling time. After four failures in a row, a worker therefore polls only at every 32nd
-// wait.
+// whole polling time. After four unsuccessful polls in a row, a worker therefore polls only at
+// every 32nd wait.
 #pragma once
 
 #include <cstdint>

@@ -80,6 +80,7 @@ class TlsSession {
 
  private:
   friend struct TlsPipe;
+  // Converts the result of an OpenSSL call. `doing` describes the call for the error message.
   Status judge(int result, const char* doing);
 
   static constexpr size_t kBufferBytes = 64 << 10;

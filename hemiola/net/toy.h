@@ -1,5 +1,7 @@
 // For tests and benchmarks of the network layer: minimal state machines that connect, echo messages
-// and end, and a way to run several nodes in one process.
+// and end, and a way to run several nodes in one process. A state machine handles the events of a
+// node's event loop, and appends its messages and other actions to an Outbox. A worker thread asks
+// it for something by posting a Call.
 #pragma once
 
 #include <unistd.h>
@@ -17,6 +19,7 @@
 
 namespace hemiola::net {
 
+// The nodes of a test job.
 struct Toy {
   std::vector<std::string> addresses;  // of all nodes, by NodeId
   uint32_t workers = 1;                // on each node
@@ -74,7 +77,7 @@ class ToyCluster : public StateMachine {
 
   NodeId self_;
   Toy toy_;
-  uint32_t up_ = 0;
+  uint32_t up_ = 0;  // how many peers are connected
   uint32_t nodes_ready_ = 0;
   uint32_t nodes_finished_ = 0;
   std::vector<Call*> finished_;
@@ -124,6 +127,7 @@ class ToyEcho : public StateMachine {
   std::map<uint32_t, Echo*> calls_;
 };
 
+// The set of state machines for one node.
 inline std::unique_ptr<NodeCore> toy_core(NodeId self, const Toy& toy) {
   auto core = std::make_unique<NodeCore>(self);
   core->add(StateMachineId::cluster, std::make_unique<ToyCluster>(self, toy));
@@ -141,6 +145,7 @@ inline std::string toy_address(Over over, const std::string& name) {
 // Several nodes in this process, each with its loop in a thread.
 class ToyNodes {
  public:
+  // Main is the code of each worker, and Adjust may change a node's options before it is created.
   using Main = std::function<void(WorkerPort&)>;
   using Adjust = std::function<void(NodeOptions&)>;
 

@@ -28,8 +28,8 @@ class StragglerDetector {
     Instant at;
     Waited waited;
   };
-  // Looks at the last `span`, in which the others may wait the fraction `tolerated` more than the
-  // straggler.
+  // Examines the last `span` of time. A node is a straggler only if most others have waited longer
+  // than it by more than the fraction `tolerated` of that time.
   std::optional<std::string> find_straggler(Duration span, double tolerated);
 
   // Oldest first. All samples have the same set of nodes.

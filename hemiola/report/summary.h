@@ -41,7 +41,7 @@ struct TimeSpent {
 struct WorkerTotals {
   TimeSpent time;                          // without waits, which are in `tables`
   WorkerStats tables;                      // accesses to each table of parameters
-  DelayHistogram delays;                   // of steps, under model averaging
+  DelayHistogram delays;                   // averaging: changes by others that each step missed
   std::map<std::string, uint64_t> rounds;  // averaging rounds on this node, by why they ended
 
   // Adds the counters of an earlier generation. The waiting times per node are left out, because
@@ -71,7 +71,7 @@ struct RunTotals {
   uint64_t bytes_sent = 0;
   uint64_t messages = 0;
   uint64_t membership_changes = 0;
-  History::Counts history;
+  History::Counts history;  // how many nodes and rows were lost, and similar counts
   // The run was asked to stop and has shut down gracefully.
   bool ended_early = false;
   PartialEpoch beyond;  // the work after the last complete epoch
@@ -119,11 +119,12 @@ struct Summary {
   // If set, the totals count from that checkpoint.
   std::optional<ResumedFrom> resumed;
 
-  // The epoch whose model is the result, or null if there is none. Its metrics may be empty.
+  // The epoch whose model the run delivers: the `kept` one, or else the last. Null if there is
+  // none. Its metrics may be empty.
   const EpochRecord* result() const;
   // The loss of that epoch, or 0 if there is none.
   double final_loss() const;
-  // The metrics of the model that is the result, or else the last ones before it.
+  // The metrics of the delivered model. If it was not evaluated, the latest ones before it.
   std::vector<Metric> final_metrics() const;
   // The workers trained replicas of the model that were averaged, not rows in shared tables.
   bool has_replicas() const;
@@ -143,7 +144,7 @@ std::string to_json_line(const EpochRecord& epoch);  // one line with its line b
 [[nodiscard]] std::function<void()> draft_summary(const std::string& folder,
                                                   const Summary& summary);
 
-// Writes DIR/metrics.jsonl, with a line for each epoch as soon as it has finished.
+// Writes metrics.jsonl in the run's folder, with a line for each epoch as soon as it has finished.
 //
 // Each leader of a job starts a new file, because a former leader that was considered failed may
 // wake up and append to the file that it has open. The new file begins as a copy of the old one, so

@@ -1,4 +1,4 @@
-// For tests: a small summary with values in most fields.
+// For tests: a small Summary (the final report of a training run) with values in most fields.
 #pragma once
 
 #include "hemiola/report/summary.h"

@@ -24,8 +24,8 @@ std::string fitted(std::string line, size_t columns);
 // `epochs` is the planned number, or 0 if it is not known in advance.
 std::string epoch_line(const EpochRecord& epoch, uint32_t epochs);
 
-// The last lines of a run. Whatever the run does not have (a model's name, epochs, a loss, metrics,
-// a folder) is left out.
+// The last lines of a run. They give the model's name, the epochs, the loss, the metrics and the
+// folder, as far as the run has them.
 std::string result_lines(const Summary& summary, const std::string& folder);
 
 }  // namespace hemiola

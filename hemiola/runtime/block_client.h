@@ -6,8 +6,8 @@
 // A finished block is reported with a later request, as soon as its updates are on two nodes; until
 // then the leader would assign it again after a failure.
 //
-// A *pass* is here one loop over blocks, as an entry of the job's progress log (operations.h). A
-// *generation* is the time between two changes of the membership (generation.h).
+// A *pass* is one loop over all blocks (operations.h). A *generation* is the time between two
+// changes of the set of nodes (generation.h).
 #pragma once
 
 #include <deque>
@@ -27,7 +27,8 @@ namespace hemiola::runtime {
 // A block that this worker has finished, and whose report the leader has not confirmed yet.
 struct FinishedBlock {
   BlockDone block;
-  uint64_t safe_point = 0;  // its updates are backed up when SharedState::secured() reaches this
+  // Its updates are on two nodes once the counter SharedState::secured() reaches this.
+  uint64_t safe_point = 0;
 };
 using FinishedBlocks = std::deque<FinishedBlock>;
 
@@ -45,7 +46,8 @@ class BlockClient {
     bool one_at_a_time = false;  // each block is reported before the next begins
   };
 
-  // The time spent waiting for the leader is added to `idle`.
+  // `port` is the worker's interface to its node, and `state` its access to the model. The time
+  // spent waiting for the leader is added to `idle`.
   BlockClient(WorkerPort& port, SharedState& state, Duration& idle)
       : port_(port), state_(state), idle_(idle) {}
   // Waits for a request in flight, because the node would write its answer into this object.
@@ -61,7 +63,7 @@ class BlockClient {
   void request();
   // Adapts the size of requests after a block that took the time `took`, of which the worker
   // computed for `busy`. `merges` says that the node's workers share one copy of the model, as
-  // under the synchronisation scheme "merge".
+  // under the synchronisation scheme "merge". `place` has the numbers of nodes and workers.
   void adapt(Duration took, Duration busy, bool has_examples, const Place& place, bool merges);
   // Waits until the updates of all finished blocks are backed up, and returns these blocks for
   // closing the pass.
@@ -89,7 +91,7 @@ class BlockClient {
   bool in_flight_ = false;
   size_t reported_ = 0;         // finished blocks in the request that is in flight
   std::deque<uint32_t> queue_;  // assigned to this worker, and not begun
-  size_t last_answer_ = 0;      // its number of blocks; 0: the scheduler has no more
+  size_t last_answer_ = 0;      // blocks in the last answer; 0: the scheduler has no more
   bool blocks_are_short_ = false;
   uint32_t batch_ = 1;  // blocks in a request
   bool was_refused_ = false;

@@ -1,11 +1,13 @@
-// Implements the loops over blocks: Run::blocks(), for_each_block() and evaluate(). In such a loop
-// each worker asks the scheduler, which runs on the leader node, for blocks (parts of the data)
-// until every block of the BlockPlan is done. The whole loop is one *pass*, that is, one entry of
-// the job's progress log (operations.h).
+// Implements the loops over blocks that the user's training program (below: the program) calls:
+// Run::blocks(), for_each_block() and evaluate(). In such a loop each worker asks the scheduler,
+// which runs on the leader node, for blocks (parts of the data) until every block of the BlockPlan
+// is done. The whole loop is one *pass*, that is, one entry of the progress log, the job's record
+// of completed work (operations.h).
 //
-// A change of the membership begins a new *generation* (generation.h) and aborts the *attempt*, the
-// call into the engine, that a worker is in (worker_slot.h). What that means for a loop depends on
-// which of the API's two levels of access it uses:
+// When a node fails, leaves or joins, a new *generation* begins (generation.h). Each call of the
+// program into the engine runs as an *attempt*, which is aborted if that happens meanwhile
+// (worker_slot.h). What that means for a loop depends on which of the API's two levels of access it
+// uses:
 //
 // At the zero-copy level, for_each_block() and evaluate(), the program holds pointers into the
 // engine. The whole loop is therefore one long attempt. It is aborted, and the scheduler assigns
@@ -51,8 +53,9 @@ class BlockLoops {
   // attempt in it. This is where the workers tell each other which blocks they hold.
   void begin_generation(WorkerGeneration& generation);
 
-  // The copying level. next_examples() finishes the current block and returns the next one, or
-  // nullopt when the loop is over.
+  // The copying level. open_examples() begins a loop over `count` examples in blocks of `size`.
+  // next_examples() finishes the current block and returns the next one, or nullopt when the loop
+  // is over.
   void open_examples(size_t count, size_t size);
   std::optional<Examples> next_examples();
 
@@ -63,6 +66,7 @@ class BlockLoops {
 
   // Adds `value` to the loop's sum number `which`, as Run::add() does.
   void add(double value, size_t which);
+  // Ends a training step. If `examples` is 0, it counts all examples of the current block.
   void step(size_t examples);
   const Totals& totals() const { return totals_; }
 
@@ -73,18 +77,20 @@ class BlockLoops {
   struct InHand {
     Work work;
     Instant began;
-    Duration blocked_before;
-    bool timed = true;  // false: it began in an earlier generation
+    Duration blocked_before;  // how long the worker had been blocked when the block began
+    bool timed = true;        // false if it began in an earlier generation, so its time is unknown
   };
 
   void open(Kind kind, BlockPlan plan);
   void open_pass(WorkerGeneration& generation);
   std::shared_ptr<const BlockPlan> plan_for(WorkerGeneration& generation) const;
+  // Restarts the pass if the run was resumed in it with data that are cut into different blocks.
   void discard_blocks_of_other_plan(WorkerGeneration& generation);
   // Returns false, with the loop ended, when all blocks are done.
   bool take_block(WorkerGeneration& generation);
   std::optional<Work> ask_for_block(WorkerGeneration& generation);
   void finish_block(WorkerGeneration& generation, double examples);
+  // Tries to record the pass as complete, with all workers. Returns nothing if it stays open.
   std::optional<PassTotals> try_to_close(WorkerGeneration& generation);
   void end_loop(const PassTotals& totals);
   void share_held_blocks(WorkerGeneration& generation);

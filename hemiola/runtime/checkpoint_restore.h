@@ -1,9 +1,9 @@
 // Resuming from a checkpoint: how much of it a job can use, and how it gets into the node's state.
 //
-// The numbers of nodes and workers, the synchronisation scheme and even the rows may differ from
-// those of the run that wrote the checkpoint. The parameters are always restored. What a scheme
-// keeps in addition, such as momentum and the errors of compression, is restored only if it still
-// has its meaning.
+// The numbers of nodes and workers, the synchronisation scheme and even the rows of the parameter
+// tables may differ from those of the run that wrote the checkpoint. The parameters are always
+// restored. What a scheme keeps in addition, such as momentum and the errors of compression, is
+// restored only if it still has its meaning.
 #pragma once
 
 #include <memory>
@@ -29,6 +29,7 @@ struct ResumePlan {
   Resuming what = Resuming::all;
   std::string text;  // for people: what is restored, and why not all
 };
+// `manifest` is the checkpoint's description of its contents.
 ResumePlan resume_plan(const Manifest& manifest, const EngineConfig& config);
 
 // A checkpoint or saved model that is open for a run to continue from.
@@ -37,15 +38,17 @@ struct Resumed {
   ResumePlan plan;
   std::string text;  // for people: what has changed in the data, and what follows; may be empty
 
+  // The record of the work that was finished when the checkpoint was taken.
   const ProgressLog& log() const { return *checkpoint.manifest().progress_log; }
 };
-// Throws Error if the checkpoint does not fit the tables that the program has declared.
+// Throws Error if the checkpoint does not fit the tables that the user's program has declared.
 std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config,
                                                const Declarations& declared,
                                                const std::string& path);
 
-// Every node calls one of these: restore_tables() before it makes the first state machine of its
-// tables or, under an averaging scheme, restore_replicas() after it has made that of its replicas.
+// Every node calls one of these. With shared tables, it calls restore_tables() before it creates
+// their first state machine. Under an averaging scheme, it calls restore_replicas() after it has
+// created `machine`.
 void restore_tables(const CheckpointReader& checkpoint, TableSet& tables);
 void restore_replicas(const CheckpointReader& checkpoint, Resuming what, ReplicaSet& replicas,
                       AverageStateMachine& machine);

@@ -1,6 +1,7 @@
-// What a user's program declares before it starts: its tables, its samplers of random keys, its
-// hooks (maintenance functions that run while nobody trains), and a description of its model. A
-// node builds its state machines from the declarations of its first worker.
+// What a user's training code (the *program*) declares before it starts: its parameter tables, its
+// samplers of random keys, its hooks (maintenance functions that run while nobody trains), and a
+// description of its model. A node builds its state machines from the declarations of its first
+// worker.
 #pragma once
 
 #include <functional>
@@ -32,7 +33,7 @@ struct DeclaredTable {
 
 struct DeclaredHook {
   Hook::When when{};
-  uint32_t rounds = 0;
+  uint32_t rounds = 0;  // how often it runs in a row; each round sees the previous one's changes
   std::function<void(const Hook&, Parameters&)> action;
 };
 
@@ -60,24 +61,26 @@ class Declarations {
   const std::vector<SamplerSpec>& samplers() const { return samplers_; }
   const std::vector<DeclaredHook>& hooks() const { return hooks_; }
   const std::optional<steps::Options>& exact_steps() const { return exact_steps_; }
+  // A hash of the argument of add_exact_steps().
   uint64_t digest_of_exact_model() const { return digest_of_exact_model_; }
   const Description& description() const { return description_; }
   // What all workers must agree on, as lines "key = value".
   const std::string& text() const { return text_; }
 
   std::vector<TableSpec> specs() const;
-  JobData job_data() const;  // for checkpoints and the saved model
+  JobData job_data() const;  // describes the tables and data for checkpoints and saved models
   // Whether the program has declared a table or a replica. REQUIRES: close() has been called.
   bool has_model() const { return has_model_; }
   bool has_stamps() const;
   bool expires_rows() const;  // some table has TableShape::expire_after
-  // Whether the engine stores whole partitions as its rows, so that they can move between nodes.
+  // Whether partitions (groups of rows) move to the node that needs them. The engine then stores
+  // each whole partition as one row.
   bool rotates() const;
 
   // The options of the node's tables. Throws Error if a setting names a table that does not exist.
   std::vector<TableOptions> table_options() const;
-  // The node's replicas (complete copies of the model, which are averaged); nullptr if the scheme
-  // keeps rows in tables.
+  // The node's replicas (complete copies of the model, which are averaged); nullptr if the
+  // synchronisation scheme shares rows of tables instead.
   std::unique_ptr<ReplicaSet> make_replicas(const Place& place) const;
 
  private:

@@ -2,8 +2,8 @@
 //
 // That happens when nodes and the membership store (the service that records which nodes are in the
 // job) are lost together: the surviving nodes may not form a new membership, but between them they
-// still have every row or its backup. Each writes what it has into a file of its own, and the first
-// of them combines these files into a checkpoint.
+// still have every row of the model's parameter tables, or its backup. Each writes what it has into
+// a file of its own, and the first of them combines these files into a checkpoint.
 //
 // The job may still recover, so the files are written in the background. Small tables are copied
 // for that. Large ones are read in place, and their file is abandoned if the job continues.
@@ -22,7 +22,8 @@ namespace hemiola::runtime {
 // The node's event loop makes all calls. The destructor waits for the files.
 class EmergencyCheckpoints {
  public:
-  // `generation` is the node's state under its last membership (generation.h).
+  // `generation` is the node's state under its last membership (generation.h). `blocked` describes
+  // why the job cannot continue, and `declared` has the tables that the training code has declared.
   // REQUIRES: generation.checkpoints is set.
   void write(BlockedJob blocked, const NodeGeneration& generation, const Declarations& declared,
              EventStream& events);

@@ -4,9 +4,11 @@
 // The protocols have no code for missing nodes. Instead, a change of the membership aborts every
 // pending call with JobEnded and replaces the node's tables and state machines. Everything that
 // points into them is collected here, and is built anew for the next generation. What must outlive
-// a generation is in ProgramPosition.
+// a generation is in ProgramPosition, which records how far a worker has come in the user's
+// training program.
 //
-// A *pass* is one collective operation, as an entry of the job's progress log (operations.h).
+// A *pass* is one collective operation, such as a loop over the data or a sum over all workers.
+// Each is an entry of the progress log, the job's record of completed work (operations.h).
 // *Closing* it records the operation's result there.
 #pragma once
 
@@ -63,12 +65,13 @@ class RecordArchive {
 // are averaged), or in the user's program, whose gradients `steps` sums (step_loops.h).
 struct NodeGeneration {
   TableSet& tables;
-  ReplicaSet* replicas = nullptr;  // if set, these are trained, and the tables only get the result
-  steps::NodeSteps* steps = nullptr;  // if set, the program takes exact steps, and has no tables
-  uint64_t number = 0;
-  std::string folder = {};       // of the run
-  uint32_t planned_workers = 1;  // as Run::planned_workers()
-  StepCost cost = {};
+  // if set, these are trained, and the tables only get the model for saving
+  ReplicaSet* replicas = nullptr;
+  steps::NodeSteps* steps = nullptr;  // if set, the program keeps the model, and has no tables
+  uint64_t number = 0;                // of the generation
+  std::string folder = {};            // of the run
+  uint32_t planned_workers = 1;       // the number of workers at the job's very first start
+  StepCost cost = {};                 // simulated time and injected faults of each step
   std::function<NodeCounters()> counters = {};
   RunReport* report = nullptr;         // only on the leader
   ModelSaver* saver = nullptr;         // set on all nodes or on none
@@ -137,13 +140,13 @@ class WorkerGeneration {
   Duration blocked() const { return state->stalled() + state->waited(); }
   double seconds_since_begin() { return (port.now() - began_).seconds(); }
 
-  WorkerPort& port;
+  WorkerPort& port;  // the worker's clock, and its way to call the node's state machines
   NodeGeneration& node;
   std::function<void(size_t examples)> after_step;
-  const std::unique_ptr<SharedState> state;
+  const std::unique_ptr<SharedState> state;  // the worker's access to the model
   StepCharges charges;  // injected costs for the micro-batches of `steps`; `state` has its own
-  Duration idle, evaluating;
-  BlockClient blocks;
+  Duration idle, evaluating;  // time spent without work, and in evaluations
+  BlockClient blocks;         // asks the scheduler for blocks (parts of the data)
 
   // The following are equal in all workers, which may therefore base collective work on them.
   bool was_concluded = false;     // the results were published in an earlier generation
@@ -156,6 +159,7 @@ class WorkerGeneration {
   uint32_t snapshot_pass = 0;
 
  private:
+  // Throws Error unless all nodes resume from the same checkpoint.
   void require_same_start() const;
   bool learn_whether_concluded();
   void stop_if_short_of_memory(uint64_t coming_bytes = 0);
@@ -163,8 +167,8 @@ class WorkerGeneration {
   void watch_new_share();
 
   const ProgramPosition& position_;
-  Begin begin_;
-  Reduce reduce_;
+  Begin begin_;    // the call that fetches the progress log
+  Reduce reduce_;  // the call that sums over all workers
   Instant began_;
   Instant next_memory_check_;
 };

@@ -1,13 +1,14 @@
 // Ends a job with advice before the kernel would kill it for lack of memory.
 //
-// A model that is known to be too large is refused at the start. Tables also grow while a job runs:
-// sparse ones with every new id, and each node's share when another node is lost. Every node
-// therefore has a MemoryWatch, and a node that runs short stops the whole job, which writes a
-// checkpoint and fails with ErrorCode::out_of_memory (run_files.h).
+// A model that is known to be too large is refused at the start. But tables (matrices of parameters
+// whose rows are spread over the nodes) also grow while a job runs. Sparse tables get a row for
+// every new id, and each node's share grows when another node is lost. Every node therefore has a
+// MemoryWatch, and a node that runs short stops the whole job, which writes a checkpoint and fails
+// with ErrorCode::out_of_memory (run_files.h).
 //
-// The rows of a node, with its backups, may take four fifths of its memory. The rest is for the
-// program, the cache, messages, and the growth until all workers have finished their current blocks
-// of data.
+// The rows of a node, with its backups of other nodes' rows, may take four fifths of its memory.
+// The rest is for the user's program, the cache of rows, messages, and the growth until all workers
+// have finished their current blocks of data.
 #pragma once
 
 #include <atomic>
@@ -40,9 +41,10 @@ void require_room_for_tables(const EngineConfig& config, std::span<const TableSp
 // The size of a job's tables in relation to its nodes.
 struct TableLoad {
   uint64_t bytes = 0;  // of one copy of all tables
+  // The replication factor: the number of nodes that store each row.
   uint32_t copies = 1;
   uint32_t nodes = 1;
-  uint64_t room = 0;  // for rows, on the node that has the least
+  uint64_t room = 0;  // the bytes available for rows, on the node that has the fewest
 
   uint64_t bytes_per_node() const;
   bool fits() const { return bytes_per_node() <= room; }
@@ -62,7 +64,8 @@ class MemoryWatch {
   // The state of the machine or control group that is closest to its limit.
   static Free ask_kernel();
 
-  // `ask`, which may be null, reveals what the program and other processes take.
+  // `ask`, which may be null, is ask_kernel() or a substitute. It reveals how much memory the
+  // user's program and other processes take.
   MemoryWatch(uint64_t limit, Free (*ask)());
 
   struct Rows {
@@ -83,6 +86,7 @@ class MemoryWatch {
   std::atomic<uint64_t> room_;
   std::atomic<bool> is_short_{false};
   std::mutex mutex_;  // guards the following
+  // The size of the rows in the first call of runs_short().
   std::optional<uint64_t> first_bytes_;
   Instant next_ask_;
 };

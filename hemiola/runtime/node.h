@@ -1,8 +1,9 @@
 // One node of a job: the part that is the same on real sockets and in the simulator. What differs
 // is the *driver*, which provides the node's event loop, threads and network.
 //
-// A Node owns the workers, the state that they train (node_state.h), and the node's part of the run
-// on disk. A driver (real_node.h, simulated_node.h) uses it in four steps:
+// A Node owns the workers, the state that they train (node_state.h), and the files that the node
+// writes. The *program* is the user's training code, and the *membership* is the current set of
+// nodes. A driver (real_node.h, simulated_node.h) uses it in four steps:
 //
 //   1. It starts the program in each worker. Driver::ready tells it when all have made their
 //      declarations of tables and model (declarations.h).
@@ -43,20 +44,21 @@ class Node {
     bool simulated = false;
     // Called once, by the last worker to declare, or with the first failure before that.
     std::function<void(const std::exception* failure)> ready;
-    std::function<void()> leave;
+    std::function<void()> leave;  // asks that this node leave the job
     std::function<NodeCounters()> counters;
   };
 
   // How this node takes part in the run; the argument of attach().
   struct Attachment {
-    Flags flags;               // which run this is; the first membership may say otherwise
+    Flags flags;               // which run this is; the first membership may override it
     bool comes_later = false;  // this node joins a job that has already begun
     // Sends files to the machine of the leader (the coordinating node). nullptr: all run here.
     std::shared_ptr<SendingStore> sending_store = nullptr;
-    bool sees_run_folder = true;
-    std::function<void()> before_summary = {};
-    size_t large_bytes = TableOptions{}.large_bytes;  // tests make small tables count as large
-    steps::Tuning steps = {};
+    bool sees_run_folder = true;                // the run's folder is the same as on node 0
+    std::function<void()> before_summary = {};  // called before the run's summary is written
+    // Tables above this size are rebalanced while workers train. Tests lower it.
+    size_t large_bytes = TableOptions{}.large_bytes;
+    steps::Tuning steps = {};  // message sizes of synchronous training steps
   };
 
   // `setup` must outlive it.
@@ -65,6 +67,7 @@ class Node {
   const std::vector<std::unique_ptr<Worker>>& workers() const { return workers_; }
   // REQUIRES for these two: Driver::ready was called without a failure.
   const Declarations& declared() const { return workers_[0]->declared; }
+  // `core` holds the node's state machines, and `cluster` is the one that manages the membership.
   // Throws Error, for example if the checkpoint does not fit the declarations.
   void attach(NodeCore& core, ClusterStateMachine& cluster, Attachment attachment);
 
@@ -77,7 +80,7 @@ class Node {
   // Combines the end that the cluster has reported with what this node knows of the run's results.
   // Once these are on disk, no later failure makes the run fail.
   JobOver outcome(JobOver over) const;
-  // Waits for the last checkpoint, and publishes a result that the job has not published.
+  // Waits for the last checkpoint, and reports the run's result unless the job has done so.
   void conclude(const JobOver& over);
   // Makes every call of the programs throw, with ErrorCode::job_over if the job has finished.
   void close(const JobOver& over);
@@ -85,8 +88,11 @@ class Node {
  private:
   void worker_is_ready(const std::exception* failure);
   void require_equal_declarations() const;
+  // Sets up memory_, and refuses tables that cannot fit.
   void watch_memory();
+  // Joins the run's folder, which sets folder_.
   void enter_folder();
+  // Opens the checkpoint to resume from, if any, and prepares the writing of checkpoints.
   void open_run(bool joins_later);
   // Begins a generation with this membership.
   void renew(NodeCore& core, ClusterStateMachine& cluster, const Membership& membership);
@@ -110,7 +116,7 @@ class Node {
   std::unique_ptr<RunReport> report_;
   std::optional<NodeState> state_;
   std::unique_ptr<ModelSaver> saver_;
-  RecordArchive archive_;
+  RecordArchive archive_;  // times and metrics of complete epochs, for emergency checkpoints
   std::optional<MemoryWatch> memory_;  // set if the job trains tables
   EmergencyCheckpoints emergency_checkpoints_;
 };

@@ -1,4 +1,5 @@
-// Turns the Config that a program has written into what the nodes of its job work with.
+// Turns the Config that the user's training program passes in into the parsed settings, flags and
+// event stream that each node of the job works with.
 #pragma once
 
 #include <memory>
@@ -13,7 +14,7 @@ namespace hemiola::runtime {
 struct NodeSetup {
   Config config;
   EngineSettings settings;
-  Flags flags;
+  Flags flags;  // which run this is, what to print, and which faults to inject
   std::shared_ptr<EventStream> events;
 
   const EngineConfig& engine() const { return settings.config(); }
@@ -32,11 +33,12 @@ Flags flags_of(const Config& config);
 // started, and that therefore gets no settings from it. Throws Error.
 NodeSetup setup_of(const Config& config, const std::vector<NamedSetting>& from_launcher = {});
 
-// Applies the result of Program::revise_settings. Only the section [sync] changes, and references
-// to the settings stay valid.
+// Applies the settings that the user's callback Program::revise_settings has returned. Only the
+// section [sync] changes, and references to the settings stay valid.
 void revise_settings(NodeSetup& setup, const EngineSettings& revised);
 
-// How many state machines keep the model, as in ClusterOptions::state_machines.
+// How many of a node's protocol state machines hold parts of the model: 2 if workers average their
+// own copies of it, and otherwise 1. This is for ClusterOptions::state_machines.
 uint32_t state_machines_of(const EngineConfig& config);
 // The settings that must be equal on all nodes, as lines "key = value".
 std::string agreement_text(const EngineConfig& config);

@@ -1,4 +1,4 @@
-// Carries a node's part of the model from one membership of the job to the next.
+// Carries a node's part of the model from one membership (set of nodes) of the job to the next.
 //
 // A job keeps its model in one of three ways: in tables whose rows are spread over the nodes, in
 // replicas (whole copies that the workers average), or in the user's program, for which the engine
@@ -34,8 +34,8 @@ class NodeState {
   };
 
   // The arguments must outlive it. It makes the tables for the first membership at once, assuming
-  // that the node's rank (its position among the members) will be `self`. `large_bytes`: as in
-  // TableOptions.
+  // that the node's rank (its position among the members) will be `self`. Tables larger than
+  // `large_bytes` are rebalanced while the workers train, and smaller ones before they start.
   NodeState(const EngineConfig& config, const Declarations& declared, NodeId self,
             size_t large_bytes, const steps::Tuning& tuning);
 
@@ -72,7 +72,7 @@ class NodeState {
   const Declarations& declared_;
   const NodeId self_;
   const size_t large_bytes_;
-  const Sampling sampling_;
+  const Sampling sampling_;  // for drawing random keys, such as negative samples
 
   Membership membership_;  // of the present state machines
   std::unique_ptr<TableSet> tables_;

@@ -30,8 +30,8 @@
 
 namespace hemiola::runtime {
 
-// Thread safety: belongs to the program's side of one worker, the thread that runs the user's
-// program.
+// Thread safety: belongs to the thread that runs the user's training code (the *program*) for one
+// worker.
 class Operations {
  public:
   Operations(uint32_t worker, WorkerSlot& slot, ProgramPosition& position, RowCopies& rows,
@@ -43,10 +43,10 @@ class Operations {
         files_(files),
         expiry_(expiry) {}
 
-  // The arguments of run(), which performs a whole operation: it synchronises the tables, runs
-  // `work` on all workers, and returns the sums of their `values`. `name` and `arguments` must be
-  // equal in all workers. If `may_stop` is set and the job was asked to stop, it ends after this
-  // operation, and a checkpoint that is due is written there.
+  // The arguments of run(), which performs a whole operation: it synchronises the tables of
+  // parameters, runs `work` on all workers, and returns the sums of their `values`. `name` and
+  // `arguments` must be equal in all workers. If `may_stop` is set and the job was asked to stop,
+  // it ends after this operation, and a checkpoint that is due is written there.
   struct Call {
     std::string name;
     std::string arguments = {};
@@ -75,8 +75,8 @@ class Operations {
   // job.
   std::optional<PassTotals> close(WorkerGeneration& generation, std::string_view name,
                                   std::vector<double> values, std::vector<BlockDone> done = {});
-  // Closes the current pass as one that recorded() skips, so that its finished blocks do not count.
-  // REQUIRES: it had finished blocks when the generation began.
+  // Closes the current pass and marks it as void, so that recorded() skips it and its finished
+  // blocks do not count. REQUIRES: it had finished blocks when the generation began.
   void discard_pass(WorkerGeneration& generation);
 
   // Writes the results of the run and waits for the end of the job. It always throws JobEnded, to
@@ -88,9 +88,9 @@ class Operations {
   // Throws Error if the program is inside a loop over blocks.
   void require_outside_blocks(std::string_view name) const;
   // Makes sure that no updates are outstanding before `name`, which is an evaluation or the end of
-  // an epoch. Normally it runs a barrier for that. If the previous operation was for_each_block()
-  // or evaluate(), the tables are up to date already, so it skips the barrier, and throws Error if
-  // this worker has pushed or stepped since.
+  // an epoch. Normally it runs a barrier for that. After for_each_block() or evaluate() it skips
+  // the barrier, because the tables are up to date already. It then throws Error if this worker has
+  // since pushed an update or ended a step.
   void require_quiet_tables(const std::string& name);
 
   // Called in each attempt at an operation that the job has not completed yet.
@@ -99,12 +99,15 @@ class Operations {
   bool inside_blocks = false;  // the program is inside a loop over blocks
 
  private:
+  // Moves position_ to the next pass, and removes the hash of the name from the totals.
   PassTotals advance(PassTotals totals);
   Error mismatch(std::string_view call) const;  // another worker is not in `call`
 
   const uint32_t worker_;
   WorkerSlot& slot_;
+  // How far the program has come in the sequence of operations.
   ProgramPosition& position_;
+  // Implements the program's reads and updates of rows.
   RowCopies& rows_;
   RunFiles& files_;
   ExpirySchedule& expiry_;

@@ -1,5 +1,5 @@
-// Runs Program::prepare, in which a program reads its data, while the node is already connected to
-// the others.
+// Runs Program::prepare, in which the user's training code reads its data, while the node is
+// already connected to the others.
 //
 // Reading data can take minutes and cannot be interrupted. If the job fails or is stopped
 // meanwhile, the process should still end at once, so it does not wait for the reading thread.

@@ -1,5 +1,6 @@
-// For tests of the public API: quiet configurations, random faults, and a program whose right
-// result is known. Inside a TEST write `hemiola::Run`, because gtest has a member of that name.
+// For tests of the public API: quiet configurations, random faults, and a training program whose
+// correct result is known. Inside a TEST write `hemiola::Run`, because gtest has a member of that
+// name.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -30,6 +31,7 @@ inline Config in_folder(const test::TempFolder& folder, Config config = {}) {
   return config;
 }
 
+// The same job, resumed from its newest run.
 inline Config resuming(Config config) {
   config.resume = "";
   return config;
@@ -44,8 +46,9 @@ inline std::vector<float> saved_values(const test::TempFolder& folder, const std
 // How many random seeds a test tries for each synchronisation scheme.
 inline uint64_t seeds_each() { return std::getenv("HEMIOLA_ALL_SEEDS") ? 60 : 12; }
 
-// A job of 2 to 8 nodes, one of which is killed within 1.2 s and may be restarted. The job takes
-// longer than that if it has 1200 examples.
+// A job of 2 to 8 nodes, one of which is killed within 1.2 s and may be restarted. Times are
+// simulated: the whole job processes one example per millisecond, so 1200 examples keep it running
+// that long.
 inline Config with_a_kill(uint64_t seed, const std::string& scheme, double restart_chance = 0.5) {
   Random random(seed);
   const auto from = [&](int low, int high) {

@@ -1,7 +1,8 @@
-// The loops from which a replacement or resumed process can continue: epochs(), and a loop of the
-// user's that calls commit(). Each iteration makes a *restart point*, a snapshot of the program's
-// registered variables and position (program_position.h). This class makes and restores them, and
-// keeps the record (times and metrics) of each epoch.
+// The loops in a user's training code (the *program*) from which a replacement or resumed process
+// can continue: Run::epochs(), and any loop that calls Run::commit(). Each iteration makes a
+// *restart point*, a snapshot of the program's registered variables and position
+// (program_position.h). This class makes and restores them, and keeps the record (times and
+// metrics) of each epoch.
 //
 // The loops of a program are numbered in the order in which it enters them. The job's progress log,
 // of which every node has a copy (cluster/progress_log.h), has the latest restart point of each, so
@@ -28,6 +29,8 @@ class RestartableLoops {
     std::function<void(std::string_view)> load;
   };
 
+  // `slot` connects the program to the job. `operations` performs collective operations such as
+  // sums, and `files` writes the run's files.
   RestartableLoops(WorkerSlot& slot, ProgramPosition& position, Operations& operations,
                    RunFiles& files)
       : slot_(slot), position_(position), operations_(operations), files_(files) {}
@@ -37,18 +40,21 @@ class RestartableLoops {
   // Both return the epoch that begins; nothing if the loop is over.
   std::optional<int> first_epoch(int count);
   std::optional<int> next_epoch();
-  // The loop is destroyed. If an epoch is still running, the program has left it with `break`.
+  // Called when the object that Run::epochs() returned is destroyed. If an epoch is still running,
+  // the program has left it with `break`.
   void leave_epochs();
 
+  // These implement Run::commit() and Run::log(). The latter adds metrics to the latest record.
   void commit();
   void log(const std::vector<Metric>& metrics);
   // Lets the leader, the coordinating node, report the records that are complete and not reported
-  // yet.
+  // yet. A WorkerGeneration is a worker's connection to the job until the set of nodes next
+  // changes.
   void report_records(WorkerGeneration& generation);
 
   // These two also serve the loops of steps() (step_loops.h), which have numbers of their own.
 
-  // Returns the loop's state if the job has been in it before, and restores that.
+  // If the job has been in the loop before, restore() restores the loop's state and returns it.
   std::optional<LoopState> restore(WorkerGeneration& generation, uint32_t loop);
   void make_restart_point(uint32_t loop, LoopState state);
   // Calls `action`, and then undoes what it has done to the registered variables.
@@ -62,6 +68,7 @@ class RestartableLoops {
     make_restart_point(loops_entered_ - 1, std::move(state));
   }
   std::optional<RestartPoint> latest_point(WorkerGeneration& generation, uint32_t loop) const;
+  // Whether the loop lies within one iteration of another loop.
   static bool is_inner_loop(uint32_t loop) { return loop >= RestartPoint::kFirstInnerLoop; }
   std::optional<int> begin_epoch(uint32_t index, uint32_t count);
   void complete_epoch(bool leaves_loop);
@@ -76,7 +83,9 @@ class RestartableLoops {
   bool has_had_epochs_ = false;
   uint32_t planned_epochs_ = 0;   // the number of the last record of the current loop
   size_t records_in_points_ = 0;  // how many of the records are in restart points
-  bool has_new_record_ = false;   // the last complete record was not replayed, and is not reported
+  // The last complete record has not been reported yet, and is not one that this process has merely
+  // passed again while catching up with the job.
+  bool has_new_record_ = false;
 };
 
 }  // namespace hemiola::runtime

@@ -1,10 +1,10 @@
 // Implements Table::pull(), push() and edit(), and Run::replica(), for one worker. These form the
-// *copying level* of the API, because they copy values between the program's memory and the
-// engine's rows.
+// *copying level* of the API, because they copy values between the memory of the *program* (the
+// user's training code) and the rows of the engine's parameter tables.
 //
 // Where nodes may come or go, the program never gets a pointer into the engine, so rows may move
 // while it computes. A push first waits for all that it needs, and then changes the rows without
-// waiting. So a change of the membership finds it either done or not begun.
+// waiting. So a change of the membership (the set of nodes) finds it either done or not begun.
 //
 // After a failure, a block (a part of the training data) may be processed again. An *exact* table
 // (TableShape::exact) still applies each push once. Each of its rows ends with a *stamp* for each
@@ -39,7 +39,8 @@ namespace hemiola::runtime {
 class RowCopies {
  public:
   // A replacement process catches up by running the program from the top, and may then read newer
-  // values than the original did. `withdraw` is called in that case, and must throw.
+  // values than the original did. `withdraw` is called in that case. It takes the process out of
+  // the job, and must throw.
   RowCopies(const EngineConfig& config, uint32_t worker, Declarations& declared, WorkerSlot& slot,
             ProgramPosition& position, WorkerSlot::Attempt withdraw)
       : config_(config),
@@ -74,17 +75,18 @@ class RowCopies {
   // The reference stays valid.
   OptimizerProgress& progress_of(TableId table);
   // Adam's step size depends on the count of pushes, and a checkpoint holds the count of only one
-  // worker. At each collective operation, all workers therefore take the mean count of those that
-  // have pushed since the last one. The second call takes the sums of what the first has returned.
+  // worker. At each collective operation (a call that all workers make together), all workers
+  // therefore adopt the mean count of those that have pushed since the last one. The caller sums
+  // adam_counts() over all workers and passes the sums to share_adam_counts().
   std::vector<double> adam_counts();
   void share_adam_counts(std::span<const double> sums);
 
   // Adds the memory of this worker's replicas to `claimed`. Throws Error if it is there already.
   void claim_replica_memory(std::set<const float*>& claimed) const;
 
-  // These add what the program has changed to the engine's rows; a second call adds nothing. The
-  // first covers edited rows, the others replicas too. A worker that is alone need not copy its
-  // replicas for a step.
+  // These add what the program has changed to the engine's rows; a second call adds nothing.
+  // push_edits() covers edited rows, and the others cover replicas too. take_changes_for_step()
+  // need not copy the replicas if the job has only one worker.
   void push_edits(WorkerGeneration& generation);
   void take_changes(WorkerGeneration& generation);
   void take_changes_for_step(WorkerGeneration& generation);
@@ -112,9 +114,10 @@ class RowCopies {
     TableId table;
     std::span<float> values;
     std::vector<Key> keys = {};
-    // The values that were last shown, from which the program's changes are computed. Under
-    // averaging schemes a worker has rows of its own in the engine, which change only in its own
-    // calls. While `shown` points to those, they serve as `base`, which saves a copy.
+    // The values that were last shown, from which the program's changes are computed. Under schemes
+    // that average the workers' models, a worker has its own rows in the engine, which change only
+    // in its own calls. While `shown` points to those rows, they are used in place of `base`, which
+    // saves a copy.
     std::vector<float> base = {};
     Parameters* shown = nullptr;
     bool taken = false;  // its changes are in the engine, and it was not shown since
@@ -177,7 +180,8 @@ class RowCopies {
   table::DistinctKeys distinct_;
   std::vector<float> delta_;
   std::vector<float*> rows_;
-  std::vector<float*> latched_;  // for partitioned rows: the start of each row's partition
+  // For partitioned rows: the start of each row's partition, which is the address to lock.
+  std::vector<float*> latched_;
 };
 
 }  // namespace hemiola::runtime

@@ -12,13 +12,15 @@
 namespace hemiola::runtime {
 
 // Begins a run in Config::folder, or else under the next number in runs/NAME, and writes what it
-// has decided into setup.flags. Returns nothing if the run writes no files. Throws Error.
+// has decided into setup.flags, which the nodes are given. Returns nothing if the run writes no
+// files. Throws Error.
 //
-// A run that Config::resume names continues in its own folder. If it names a single checkpoint or a
-// model, or if Config::folder is another folder, a new run begins from there.
+// If Config::resume names a run, that run continues in its own folder. If it names a single
+// checkpoint or a model, or if Config::folder is a different folder, a new run begins from there.
 std::optional<RunFolder> choose_run(NodeSetup& setup, bool simulated = false);
-// Calls Config::fetch_checkpoint, unless the run has a checkpoint to resume from already. The node
-// that `decides` resumes from the result; the others learn its choice in join_run().
+// Calls Config::fetch_checkpoint, the user's function that copies a checkpoint from external
+// storage, unless the run has a checkpoint to resume from already. The node that `decides` resumes
+// from that copy; the others learn its choice in join_run().
 void fetch_checkpoint(NodeSetup& setup, bool decides);
 // Tells the *frontend* which folder was chosen, by calling Frontend::on_folder. A frontend is an
 // application with job files or a command line of its own, such as `hemiola train`.
@@ -33,8 +35,9 @@ ResumeFlags checkpoint_to_resume(const NodeSetup& setup, const std::string& from
 // If checkpoint.dir is set, makes `checkpoints` in the run's folder a link to where they are.
 void link_checkpoints(const EngineConfig& config, const Flags& flags);
 
-// This node enters a job whose first node has sent `text` as Membership::run. Returns false if
-// `flags` already described that run. Throws Error with the reason if the run cannot begin.
+// This node enters a job whose first node has sent `text`, its description of the chosen run
+// (Membership::run), and updates `flags` from it. Returns false if `flags` already described that
+// run. Throws Error with the reason if the run cannot begin.
 bool join_run(const EngineConfig& config, const std::string& text, Flags& flags);
 
 }  // namespace hemiola::runtime

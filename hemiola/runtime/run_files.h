@@ -19,18 +19,21 @@
 
 namespace hemiola::runtime {
 
-// The positions of a finished block's values in the progress log: the hash of its BlockPlan, its
-// examples, and then the sums of Run::add().
+// The positions of a finished block's values in the progress log: the hash of its BlockPlan (the
+// division of the data into blocks), its number of examples, and then the values that the user has
+// summed with Run::add().
 inline constexpr size_t kPlanInBlock = 0, kExamplesInBlock = 1, kFirstSumInBlock = 2;
 
 // The examples in the finished blocks of the log's current pass.
 double examples_done_in(const ProgressLog& log);
 
-// This worker's share of the parts of an evaluation: under the scheme "rotate", in which partitions
-// of rows move between nodes, those whose partitions are on its node. All workers call it.
+// An evaluation is divided into numbered parts, and this returns those that this worker evaluates.
+// Under the scheme "rotate", in which partitions of rows move between nodes, they are parts whose
+// partitions are on its node. All workers call it.
 std::vector<uint32_t> local_parts(WorkerGeneration& generation, const Evaluation& evaluation);
 
-// Thread safety: belongs to the thread that runs one worker's program (worker_slot.h).
+// Thread safety: belongs to the thread that runs the user's training code (the *program*) for one
+// worker.
 class RunFiles {
  public:
   RunFiles(const EngineConfig& config, const Declarations& declared,
@@ -45,12 +48,13 @@ class RunFiles {
   void checkpoint_within_pass(WorkerGeneration& generation);
   void checkpoint_after_epoch(WorkerGeneration& generation, bool last);
   void checkpoint_between_steps(WorkerGeneration& generation);
-  // For programs without epochs. The pass before the one just closed ended at `previous_end`.
+  // For programs without epochs. `previous_end` is when the pass before the one that has just
+  // finished ended, in seconds since the job began.
   void checkpoint_after_operation(WorkerGeneration& generation, double previous_end);
   // Returns when the checkpoint is on disk, or has failed.
   void checkpoint_now(WorkerGeneration& generation);
 
-  // Saves the model as that of `epoch`. A failing disk is no reason to end the run here.
+  // Saves the model as that of `epoch`. A disk error here does not end the run.
   void save_model(WorkerGeneration& generation, uint32_t epoch);
 
   // Writes the last checkpoint, the model and the summary. Throws Error where that failed. A job
@@ -60,8 +64,8 @@ class RunFiles {
   // Records the computing time per example of a block, for the summary.
   void note_cost(double ns_per_example);
 
-  // The examples of the loop over blocks that the program is in; 0 in an evaluation and outside of
-  // loops.
+  // The number of examples in the loop over blocks that the program is in; 0 in an evaluation and
+  // outside of loops.
   uint64_t loop_examples = 0;
   // The finished share of the last loop of steps() (step_loops.h); 1 in other programs.
   double share_of_steps = 1;
@@ -70,11 +74,13 @@ class RunFiles {
 
  private:
   bool trains_in_unfinished_pass() const { return loop_examples > 0; }
+  // Describes the state to save. `with_blocks` includes the finished blocks of the current pass.
   Checkpoints::Point checkpoint_point(WorkerGeneration& generation, bool with_blocks) const;
   void write_checkpoint(WorkerGeneration& generation, const Checkpoints::Point& point);
   void write_last_checkpoint(WorkerGeneration& generation);
   void fail_if_short_of_memory(WorkerGeneration& generation);
   bool uses_snapshot(const WorkerGeneration& generation) const;
+  // Describes the unfinished epoch of a run that was stopped. `saves`: its model is being saved.
   PartialEpoch progress_beyond_last_epoch(WorkerGeneration& generation, bool saves) const;
   std::optional<Error> try_to_save(WorkerGeneration& generation, uint32_t epoch) const;
   // Repeats `attempt` on all workers until it succeeds on all: once after an ordinary error, and
@@ -83,6 +89,7 @@ class RunFiles {
   bool insist(WorkerGeneration& generation,
               const std::function<std::optional<Error>()>& attempt) const;
   void publish_summary(WorkerGeneration& generation, Concluded how) const;
+  // The median of block_costs_.
   double typical_cost();
 
   const EngineConfig& config_;

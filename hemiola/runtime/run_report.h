@@ -16,19 +16,21 @@ namespace hemiola::runtime {
 
 class WorkerGeneration;
 
-// Thread safety: worker 0 makes all calls, or else whoever ends the node after its workers.
+// Thread safety: not thread-safe. Worker 0 makes the calls while it runs. After the workers have
+// ended, the thread that shuts the node down makes them.
 class RunReport {
  public:
-  // `continues` says that the folder's metrics.jsonl is from this run. `complete` adds to the
-  // summary before it is written. `setup` and `declared` must outlive this. Throws Error if it
-  // cannot write.
+  // `continues` says that the metrics.jsonl in the run's folder is from this same run. The callback
+  // `complete` may add to the summary before it is written. `declared` has what the user's training
+  // code has declared, such as its tables. `setup` and `declared` must outlive this. Throws Error
+  // if it cannot write.
   RunReport(const NodeSetup& setup, const Flags& flags, const Declarations& declared,
             bool simulated, bool continues, std::function<void(Summary&)> complete);
   ~RunReport() { free_reserve(); }
 
   EventStream& events() const { return *setup_.events; }
 
-  // Called at the start of the job and after each change of the membership (generation.h).
+  // Called at the start of the job and after each change of the set of nodes (generation.h).
   void begin_generation(const WorkerGeneration& generation);
   void progress(const LiveState& state) { events().emit(Progress{state}); }
   // `records` are those of all epochs so far; it skips the ones that it has already. With
@@ -37,7 +39,8 @@ class RunReport {
   // This node begins to write about so many bytes of the model. A call with 0 says that the writing
   // has ended.
   void saving(uint64_t bytes);
-  // The model is on disk. `epoch`: that of Run::save(), or 0.
+  // The model is on disk. `epoch` is the epoch in which Run::save() saved it, or 0 if it is the
+  // final model.
   void saved(const std::string& folder, uint64_t bytes, uint32_t epoch);
   // Training has ended. `seconds`: since it began.
   void finished(std::span<const EpochRecord> records, RunTotals totals, double seconds,
@@ -45,7 +48,8 @@ class RunReport {
   // Whether finished() was called and no other leader has taken over since.
   bool has_result() const { return has_result_ && !(metrics_ && metrics_->replaced()); }
 
-  // Frees the room on the disk that was set aside for the results. Returns false if there is none.
+  // Frees the room on the disk that was set aside so that the run's last files can be written when
+  // the disk is full. Returns false if there is none.
   bool free_reserve();
   // Writes the summary to a temporary file, and returns a function that renames it to summary.json.
   [[nodiscard]] std::function<void()> draft();
@@ -66,13 +70,16 @@ class RunReport {
   bool has_started_ = false, has_result_ = false, warned_of_metrics_ = false;
   std::optional<ModelSaved> model_;
   std::optional<ScopedActivity> saving_;
-  int reserve_ = -1;  // a file without a name, so it disappears with this process
+  // The descriptor of the file that occupies the reserved room. It has no name, so it disappears
+  // with this process.
+  int reserve_ = -1;
 };
 
 // For summaries: the synchronisation scheme, and the settings of [sync] that differ from their
 // defaults.
 std::string sync_text(const SyncOptions& sync);
-// The same, unless the program takes exact steps (step_loops.h), which do not use these settings.
+// The same, unless training uses exact steps (fully synchronous ones; step_loops.h), which do not
+// use these settings.
 std::string scheme_text(const EngineConfig& config, const Declarations& declared);
 
 // Warns that the run has finished before the node Faults::throwing_node reached the step at which

@@ -4,8 +4,8 @@
 // each worker a replica (a complete copy of the model) and averages the replicas. This interface
 // hides the difference from the rest of the runtime.
 //
-// A *generation* is the time between two changes of the membership (generation.h). A *pass* is one
-// loop over the data or another collective operation (operations.h).
+// A *generation* is the time between two changes of the job's set of nodes (generation.h). A *pass*
+// is one loop over the data or another collective operation (operations.h).
 #pragma once
 
 #include <functional>
@@ -30,8 +30,8 @@ class SharedState {
  public:
   virtual ~SharedState() = default;
 
-  // The program trains on training(). evaluation() may be read between end_pass() and the next
-  // step.
+  // The user's program trains on training(). evaluation() may be read between end_pass() and the
+  // next step.
   virtual Parameters& training() = 0;
   virtual Parameters& evaluation() = 0;
   // The worker's access to the tables; nullptr under the schemes that average replicas.
@@ -42,16 +42,16 @@ class SharedState {
   // Runs the program's hooks, its maintenance functions for the tables. All workers call it. Hooks
   // run only under schemes with tables.
   virtual void run_hooks(Hook::When) {}
-  // Seeds the samplers with this number, so that their draws do not depend on how earlier passes
-  // went.
+  // Seeds the samplers, which draw random keys, with this number, so that their draws do not depend
+  // on how earlier passes went.
   virtual void begin_pass(uint32_t number) = 0;
   // Called when this worker has no work left in the pass. Returns when no worker has any;
   // evaluation() then contains everything that was learnt.
   virtual void end_pass() = 0;
 
   // Returns a rising number that stands for all of this worker's updates so far. They survive the
-  // failure of this node once secured() has reached that number; with `wait` it returns only then.
-  // Both return 0 where nothing protects the updates.
+  // failure of this node once secured() has reached that number; with `wait`, secure() returns only
+  // then. Both return 0 where nothing protects the updates.
   virtual uint64_t secure(bool /*wait*/) { return 0; }
   virtual uint64_t secured() const { return 0; }
 
@@ -83,7 +83,8 @@ class SharedState {
   virtual std::map<std::string, uint64_t> rounds() const { return {}; }
 };
 
-// `replicas`: nullptr under schemes with tables. `after_step` gets the examples of each step.
+// `replicas` is nullptr under schemes with tables. `after_step` is called after each step with its
+// number of examples.
 std::unique_ptr<SharedState> make_shared_state(TableSet& tables, ReplicaSet* replicas,
                                                const Declarations& declared, WorkerPort& port,
                                                const StepCost& cost,

@@ -9,15 +9,18 @@
 
 namespace hemiola::runtime {
 
-// The options of a simulated node's cluster state machine. `instance` counts the processes from 1.
+// The options of a simulated node's protocol for joining the job and coordinating it. `instance`
+// counts the processes from 1, so that a restarted node differs from its predecessor.
 ClusterOptions simulated_cluster(const EngineConfig& config, NodeId self, uint64_t instance);
 
 class SimulatedNode {
  public:
   struct Options {
     ClusterOptions cluster;
+    // Asks this node to leave the job.
     std::function<void()> leave = {};
     std::function<NodeCounters()> counters = {};
+    // How this node takes part in the run, for example whether it joins late.
     Node::Attachment attachment = {};
   };
 

@@ -14,6 +14,8 @@
 
 namespace hemiola::runtime {
 
+// A WorkerPort is a worker's interface to its node. Through it the worker posts calls (requests) to
+// the node's state machines, such as those for the cluster and for the parameter tables.
 class SoloPort : public WorkerPort {
  public:
   explicit SoloPort(TableSet& tables) : core_(NodeId{0}) {

@@ -14,9 +14,9 @@ namespace hemiola::runtime {
 struct StepCost {
   double ns_per_example = 0;  // virtual time, for the simulator only
   double stall_chance = 0;    // probability that a step stalls, in real and simulated runs
-  Duration stall{};
-  uint64_t seed = 0;       // for the stalls; each worker draws its own
-  uint64_t throws_at = 0;  // the step that throws an exception, counted from 1; 0: none
+  Duration stall{};           // how long a stall lasts
+  uint64_t seed = 0;          // for the stalls; each worker draws its own
+  uint64_t throws_at = 0;     // the step that throws an exception, counted from 1; 0: none
 };
 
 // Applies a StepCost to the steps of one worker.

@@ -8,10 +8,11 @@
 // restart point, a snapshot of the program's position and variables (restartable_loops.h), so a new
 // process replays at most one step.
 //
-// A program is replayed with a model that is out of date, so its state must be replaced at exactly
-// the position at which it was saved. A peer saves it at the first step or collective operation
-// that the job has not completed, and the new process keeps it until it gets there. A checkpoint is
-// written either at such a position too, or directly after a collective operation.
+// A new process catches up by replaying the program with a model that is out of date. It must
+// therefore load the current state at exactly the position at which that was saved. A peer saves
+// the state at the first step or collective operation that the job has not completed, and the new
+// process keeps it until it gets there. A checkpoint is written either at such a position too, or
+// directly after a collective operation.
 #pragma once
 
 #include <cstdint>
@@ -33,12 +34,13 @@ class StepLoops {
  public:
   // One loop of steps().
   struct Cursor {
-    uint32_t number = 0;  // as ExactSteps::loop_number()
+    uint32_t number = 0;  // how many loops of steps() the job has begun before it
     uint32_t id = 0;      // of its restart points
+    // The number of its steps, and the index of the current one.
     uint32_t count = 0;
     uint32_t index = 0;
     bool is_open = false;
-    size_t epoch_records = 0;  // their number when the loop began, which identifies its epoch
+    size_t epoch_records = 0;  // the number of recorded epochs when it began; identifies its epoch
   };
 
   StepLoops(ExactModel model, WorkerSlot& slot, ProgramPosition& position, Operations& operations,
@@ -57,6 +59,7 @@ class StepLoops {
   // Both return the micro-batch to compute; nothing if the step is committed.
   std::optional<uint32_t> first_micro_batch(uint32_t count);
   std::optional<uint32_t> next_micro_batch();
+  // The following implement the methods of ExactSteps with the same names (hemiola/exact_steps.h).
   bool contribute(const Contribution& contribution);
 
   std::span<float> result(size_t tensor) const;
@@ -70,14 +73,18 @@ class StepLoops {
   // A state that this process has yet to load.
   struct Pending {
     Bytes state;
+    // Where in the program the state was saved.
     StateNote note;
     bool is_checkpoint = false;
+    // It has been loaded once ahead of its position, for code that expects the trained model.
     bool was_previewed = false;
   };
 
+  // Lets a resumed program train beyond the steps that the earlier run has made.
   void extend_resumed_run(WorkerGeneration& generation);
   std::optional<uint64_t> begin_step(Cursor& loop);
   void make_restart_point(const Cursor& loop);
+  // Runs a collective operation between two steps, where the job can stop or write a checkpoint.
   void pause(const Cursor& loop);
   void require_outside_step(std::string_view name) const;
   void require_valid(const Contribution& contribution) const;
@@ -89,6 +96,7 @@ class StepLoops {
   // already.
   bool meet(WorkerGeneration& generation);
   steps::Arrival arrival(WorkerGeneration& generation) const;
+  // Sends this program's state to the nodes that need it.
   void give_state(WorkerGeneration& generation);
   void load_pending_state(WorkerGeneration& generation);
   void load_state_if_reached();
@@ -106,7 +114,8 @@ class StepLoops {
   bool has_compared_model_ = false;  // with the other nodes, since this process began
   double last_pause_ = 0;            // in seconds since the job began
 
-  // The last loop that this process has skipped had been left early, by code that it has not run.
+  // Whether the job left the last loop that this process has skipped with a `break`, which this
+  // process has therefore not executed.
   bool skipped_a_break_ = false;
 
   Cursor current_;

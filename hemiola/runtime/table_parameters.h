@@ -1,6 +1,7 @@
-// Implements Parameters, the interface that gives pointers to the engine's rows (the *zero-copy
-// level* of the API), for the synchronisation schemes that spread rows over the nodes, as a
-// parameter server does. It forwards to the worker's Client of the distributed table.
+// Implements Parameters, the interface through which training code gets pointers to the model's
+// rows (core/parameters.h describes the methods). This version is for the synchronisation schemes
+// that spread rows over the nodes, as a parameter server does. It forwards to the worker's Client
+// of the distributed tables.
 #pragma once
 
 #include <algorithm>
@@ -16,7 +17,9 @@ namespace hemiola::runtime {
 // Thread safety: belongs to one worker.
 class TableParameters : public Parameters {
  public:
-  // Each step() advances the worker's clock, by which staleness is measured.
+  // Each step() advances the worker's clock, by which staleness is measured. `port` is the worker's
+  // interface to its node, and `cost` holds the simulated computing time and the injected faults of
+  // a step. `after_step` is called with each step's number of examples.
   TableParameters(Client& client, WorkerPort& port, const StepCost& cost,
                   std::function<void(size_t)> after_step);
 
@@ -41,6 +44,7 @@ class TableParameters : public Parameters {
   Latches& latches(TableId table) override { return client_.latches(table); }
   void step(size_t examples) override;
 
+  // The total time spent in stalls that fault injection has added.
   Duration stalled() const { return charges_.stalled(); }
 
  private:

@@ -32,8 +32,9 @@ class WatchedCluster final : public ClusterStateMachine {
 
   std::function<void(BlockedJob)> on_blocked;  // called in the event loop's thread
   std::atomic<bool> reports_stragglers{true};
-  // Whether the next request to stop is emitted as StopRequested. The thread that receives signals
-  // must not do that, because a listener may block, and a second signal must still end the process.
+  // Whether this class emits the event StopRequested at the next request to stop the job. The
+  // thread that receives signals must not emit it, because a listener may block, and a second
+  // signal must still end the process.
   bool reports_stop_request = false;
 
  private:

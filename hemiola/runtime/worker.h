@@ -3,7 +3,7 @@
 //
 // A worker has two sides, which worker_slot.h explains. The *program's side* is the thread that
 // runs the user's program. The *engine's side* is a thread that is started anew in each
-// *generation*, that is, after each change of the membership.
+// *generation*, that is, whenever a node has failed, left or joined.
 #pragma once
 
 #include <exception>
@@ -20,7 +20,7 @@ namespace hemiola::runtime {
 
 // What a worker needs from its node.
 struct WorkerHost {
-  std::function<void()> has_declared;
+  std::function<void()> has_declared;  // called when the program has declared its tables and model
   // The program has failed before it had declared its tables and model.
   std::function<void(const std::exception&)> cannot_declare;
   std::function<void()> leave;  // asks for this node to leave the job gracefully
@@ -32,7 +32,7 @@ void rethrow_unless_error(const std::exception_ptr& failure);
 
 class Worker {
  public:
-  // `setup` must outlive it. `id`: as Run::id().
+  // `setup` must outlive it. `id` is the worker's number in the job.
   Worker(const NodeSetup& setup, uint32_t id, WorkerHost host);
 
   // The program's side.
@@ -42,7 +42,9 @@ class Worker {
   Result finish();
   // Returns when the job is over for this node.
   void fail(const std::exception& error);
+  // Sets up synchronous training of a model that the program keeps itself (exact_steps.h).
   StepLoops& add_exact_steps(ExactModel model);
+  // One worker of the job runs `action` while the others wait.
   void once(const std::function<void()>& action);
   void checkpoint();
   void save();
@@ -58,7 +60,8 @@ class Worker {
   // The engine's side. Returns when the generation has ended.
   void serve(WorkerPort& port, NodeGeneration& node);
 
-  // After run_program(): set if the program has finished, or has thrown an exception of its own.
+  // After run_program(), `result` is set if the program has finished, and `failure` if it has
+  // thrown an exception of its own.
   std::optional<Result> result;
   std::exception_ptr failure;
 

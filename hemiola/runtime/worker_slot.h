@@ -11,11 +11,11 @@
 //
 // The engine's side only puts its WorkerGeneration, the worker's connection to the job, into this
 // slot and waits. The program's side borrows it for one *attempt* at a time. An attempt is a call
-// of a function that needs the engine, for example to pull some rows. If the generation ends
-// meanwhile, the attempt is aborted and can be repeated in the next generation. The exception that
-// aborts it is JobEnded, which despite its name is also thrown when only the generation ends.
-// Between attempts the program holds nothing of the engine, so the membership can change while it
-// computes.
+// of a function that needs the engine, for example to read some rows of parameters. If the
+// generation ends meanwhile, the attempt is aborted and can be repeated in the next generation. The
+// exception that aborts it is JobEnded, which despite its name is also thrown when only the
+// generation ends. Between attempts the program holds nothing of the engine, so the membership can
+// change while it computes.
 //
 // On real nodes the two sides are threads. In the simulator they are fibers (coroutines with their
 // own stacks), and the engine's side resumes the program's, so there is no thread and no lock.
@@ -79,11 +79,12 @@ class WorkerSlot {
   WorkerGeneration* in_use_ = nullptr;  // during an attempt
   std::unique_ptr<sim::Fiber> fiber_;
 
-  // On real nodes the program's side holds it during an attempt, so offer() can wait for the end of
-  // the attempt by locking it. The simulator does not need it.
+  // On real nodes the program's side holds this mutex during an attempt, so offer() can wait for
+  // the end of the attempt by locking it. The simulator does not need it.
   std::mutex mutex_;
   std::condition_variable changed_;
   std::atomic<WorkerGeneration*> offered_ = nullptr;
+  // The argument of close().
   std::optional<Error> closed_;
   std::atomic<bool> is_closed_ = false;
 };

@@ -55,6 +55,7 @@ class EventQueue {
  private:
   static constexpr size_t kWidth = 4;
 
+  // Puts `due` in place of the root, and sifts it down.
   void sink(Due due) {
     const size_t size = heap_.size();
     size_t i = 0;

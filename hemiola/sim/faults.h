@@ -30,10 +30,10 @@ struct Fault {
   };
 
   Kind kind{};
-  Instant at;  // an instant in the past means now
-  NodeId a;    // the node, or the sending end of a link
-  NodeId b;    // the other end
-  Duration span{};
+  Instant at;          // an instant in the past means now
+  NodeId a;            // the node, or the sending end of a link
+  NodeId b;            // the other end
+  Duration span{};     // how long the fault lasts
   Duration extra{};    // clog: added to the latency
   double factor = 1;   // slow: work takes this many times as long
   bool reset = false;  // drop_link: to each end it looks as if the other had closed the connection
@@ -81,6 +81,7 @@ struct SwizzleOptions {
   Duration horizon = seconds(1);        // all faults begin before this
   Duration longest = milliseconds(50);  // no fault lasts longer
   double faults_per_node = 2;           // on average
+  // Whether these kinds may occur: drop_link, cut_one_way, clog, freeze, slow and half_open.
   bool drops = true;
   bool cuts = true;
   bool clogs = true;

@@ -54,18 +54,22 @@ class Fiber {
   };
 
   void run();
-  // Leaves `from` for `to`; returns when `from` is entered again.
+  // Switches from the side `from` to the side `to`, and returns when `from` is entered again.
+  // `last` is set if it never will be.
   void switch_over(Shadow& from, Shadow& to, bool last);
+  // Tells the sanitizers that a switch is complete.
   void arrived(Shadow& here, Shadow& came_from);
 
   std::function<void()> body_;
   std::exception_ptr error_;
   bool started_ = false;
   bool finished_ = false;
+  // The memory of the stack, with its protected page.
   std::byte* mapping_ = nullptr;
   size_t mapping_bytes_ = 0;
   void* other_ = nullptr;  // where a switch leads: the body, or the caller of resume()
   Exceptions exceptions_;  // of the side that is not running
+  // The two sides: the body, and the caller of resume().
   Shadow inside_;
   Shadow outside_;
   [[maybe_unused]] void* own_tsan_fiber_ = nullptr;

@@ -31,7 +31,7 @@ struct NetworkModel {
   double link_bytes_per_second = 0;      // of each link and direction; 0: no limit
   double nic_bytes_per_second = 1.25e9;  // of each node and direction; 0: no limit
   uint32_t frame_bytes = 32;             // added to the size of each body
-  Duration notice = milliseconds(1);     // an end notices a lost connection within this time
+  Duration notice = milliseconds(1);     // a node notices a lost connection within this time
 
   // Throws Error for values that make no sense.
   void validate() const;
@@ -46,17 +46,17 @@ struct Link {
   // A clog is an injected fault that temporarily raises the latency.
   int64_t clogged_until = 0;
   int64_t clog = 0;         // added to the latency until then
-  Instant held_until{};     // a one-way cut holds arrivals until then
+  Instant held_until{};     // a fault in this direction delays all arrivals until then
   Instant down_until{};     // no connection before this
-  uint32_t generation = 0;  // raised when messages in flight are lost, to identify them
+  uint32_t generation = 0;  // grows when the messages in flight are lost, which voids them
   uint32_t ended = 0;       // how many connections the sending end has ended itself
   bool open = false;        // the sending end has a connection
   bool connecting = false;
-  bool dialled = false;  // by the sending end: its messages wait for the connection
-  bool was_open = false;
+  bool dialled = false;           // the sending end has asked to connect, so its messages wait
+  bool was_open = false;          // there has been a connection before
   bool is_half_open = false;      // the sending end has not noticed yet that its connection is gone
   std::vector<uint32_t> waiting;  // slots of messages that wait for the connection, in order
-  std::vector<uint32_t> held;     // slots of messages that a one-way cut holds back, in order
+  std::vector<uint32_t> held;     // slots of messages that wait for `held_until`, in order
 };
 
 class Network {

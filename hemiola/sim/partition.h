@@ -29,9 +29,9 @@ struct Partition {
   Shape shape{};
   Symptom symptom{};
   Instant at;
-  Duration span;
+  Duration span;                             // how long it lasts
   NodeId node;                               // the deaf or mute one
-  std::set<std::pair<NodeId, NodeId>> cuts;  // from, to
+  std::set<std::pair<NodeId, NodeId>> cuts;  // the links that fail, as (from, to)
 
   bool separates(NodeId a, NodeId b) const {
     return cuts.contains({a, b}) || cuts.contains({b, a});

@@ -13,13 +13,14 @@
 
 namespace hemiola::sim {
 
+// A worker's request to Echo.
 struct EchoCall : Call {
   EchoCall(NodeId whom, uint64_t v) : Call(StateMachineId::table), to(whom), value(v) {}
   NodeId to;
   uint64_t value;
-  size_t padding = 0;   // extra bytes in the request
-  uint64_t answer = 0;  // value + 1
-  bool refused = false;
+  size_t padding = 0;    // extra bytes in the request
+  uint64_t answer = 0;   // value + 1
+  bool refused = false;  // if the test sets it, the call fails at once
 };
 
 // Sends each call's value to its node, which answers with value + 1. Records what it saw.
@@ -61,9 +62,9 @@ class Echo : public StateMachine {
 
   uint64_t next = 0;
   std::map<uint64_t, EchoCall*> waiting;
-  std::vector<std::pair<NodeId, uint64_t>> seen;
+  std::vector<std::pair<NodeId, uint64_t>> seen;  // the sender and value of each request
   std::vector<Instant> arrivals;
-  std::vector<std::string> links;
+  std::vector<std::string> links;  // for each link event: "up", "again", or why it was lost
   std::vector<Instant> link_times;
 };
 

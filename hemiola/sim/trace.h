@@ -15,7 +15,7 @@ class Trace {
  public:
   explicit Trace(bool record) : record_(record) {}
 
-  // The hash depends on every word and on their order.
+  // Mixes a number into the hash, which depends on all numbers and on their order.
   void note(uint64_t word) { hash_ = (hash_ ^ word) * 0x9fb21c651e98df25ULL, hash_ ^= hash_ >> 32; }
   // Adds a line in fixed columns: the time in microseconds, the node, the kind of event (`what`)
   // and its details (`rest`).

@@ -12,10 +12,12 @@
 
 namespace hemiola::sim {
 
+// The simulator, which holds all nodes and the virtual clock (world.h).
 class World;
 
-// Virtual time stands still while a worker runs. The small costs of its own steps accumulate as a
-// lead over the world's clock, and that time passes when the worker next blocks.
+// Virtual time stands still while a worker runs. Small costs, such as that of now(), add up to a
+// *lead*, by which the worker's own time is ahead of the world's clock. That time passes when the
+// worker next blocks.
 class Worker final : public WorkerPort {
  public:
   // `index` is its position in World's list of workers. `incarnation` says to which of the node's
@@ -61,8 +63,10 @@ class Worker final : public WorkerPort {
   Instant since_;  // when it blocked
   int64_t lead_ns_ = 0;
   int64_t last_post_ns_ = 0;  // the node's loop gets its calls at strictly increasing times
-  int64_t frozen_ns_ = 0;  // how much of the node's frozen time has already been added to its work
-  uint32_t turn_ = 0;      // identifies the valid resume event; older ones are ignored
+  // A fault can freeze a node, which delays its workers. This much of the node's total frozen time
+  // has already been added to this worker's delays.
+  int64_t frozen_ns_ = 0;
+  uint32_t turn_ = 0;                  // identifies the valid resume event; older ones are ignored
   const std::string* over_ = nullptr;  // the reason why the job is over, or null
 };
 

@@ -40,23 +40,25 @@ struct WorldOptions {
   Instant deadline{seconds(1e6).ns};  // the run stops here, finished or not
   size_t max_events = SIZE_MAX;       // and after this many events
 
-  // The time that an event loop needs for an event or a send,
+  // The time that a node's event loop needs for an event or a send,
   Duration loop_cost_per_message = microseconds(1);
   double loop_ns_per_byte = 0.1;          // and for each byte of their bodies
-  Duration call_cost = nanoseconds(100);  // how long a worker needs to post a call
+  Duration call_cost = nanoseconds(100);  // how long a worker needs to post a call (request)
   // The time to pass a call from a worker to the event loop, or back. Each is drawn between this
   // and twice as much.
   Duration hand_over = microseconds(1);
   Duration start_spread = milliseconds(1);  // nodes and workers start within this time
 
   size_t stack_bytes = 256 << 10;  // of each worker
-  bool record_trace = false;       // also keep the trace as text, a line for each event
+  // Keep the trace (the log of all events) as text, not only as a hash.
+  bool record_trace = false;
   // Whether the trace's hash covers the contents of messages. With large messages that takes up to
   // a tenth of the time.
   bool hashes_messages = true;
 
   // Simulates an external membership store, the service that records which nodes are in the job and
-  // accepts or rejects their proposals to change that. Each node gets its content when it starts.
+  // accepts or rejects their proposals to change that. Each node gets the stored membership when it
+  // starts.
   bool membership_store = false;
   bool store_takes_all = false;  // a deliberate defect: the store accepts every proposal
   // Creates the process that replaces a node that is gone: its NodeCore (which owns its state
@@ -79,7 +81,7 @@ struct Outcome {
 
 struct NodeCounters {
   uint64_t messages_sent = 0;
-  uint64_t bytes_sent = 0;  // frames included
+  uint64_t bytes_sent = 0;  // including frame headers
   uint64_t messages_received = 0;
   uint64_t messages_lost = 0;  // sent without a connection, or lost with it
   uint64_t events = 0;         // handled by its state machines
@@ -89,7 +91,7 @@ struct NodeCounters {
 class World {
  public:
   explicit World(WorldOptions options);
-  // Throws JobEnded out of the waits of all workers that still run.
+  // Ends all workers that still run, by making their blocking calls throw JobEnded.
   ~World();
   World(const World&) = delete;
   World& operator=(const World&) = delete;
@@ -101,9 +103,9 @@ class World {
   void add_absent();
 
   // Runs with a fixed membership and without the cluster state machines, which manage it, for tests
-  // of other state machines. Each node gets the membership, PeerUp for all other nodes, and
-  // JobStarted; the run ends when all workers have returned. If `when_ready` is set, nodes first
-  // get Connected, and get JobStarted once all have emitted StateReady.
+  // of other state machines. Each node gets the membership and two kinds of events: PeerUp for all
+  // other nodes, and JobStarted; the run ends when all workers have returned. If `when_ready` is
+  // set, nodes first get Connected, and get JobStarted once all have emitted StateReady.
   void start_without_cluster(Membership membership, bool when_ready = false);
 
   // Starts each node with TimerFired{cluster, 0}, the start event of its cluster state machine, and
@@ -136,15 +138,15 @@ class World {
     call,
     peer_up,
     peer_lost,
-    parted,
-    stored,
+    parted,  // all workers of the node have stopped for a membership change
+    stored,  // the membership store reports its content
     store_lost,
     leave_asked,  // the events up to here go to a node's loop
     loop,         // the loop has time for its next event
-    resume,
+    resume,       // a worker continues
     connect,
     fault,
-    release,
+    release,  // a link delivers the messages that it has held back
     ask_store,
     half_open_ends,
     freeze_ends  // the others are handled by the world itself
@@ -153,13 +155,14 @@ class World {
   // A pending event. Its index in records_ is called its slot.
   struct Record {
     What what{};
-    bool admitted = false;  // message: has passed the receiver's card
-    bool again = false;     // peer_up
-    bool closed = false;    // peer_lost: as in PeerLost
+    bool admitted = false;  // message: has passed the receiver's network card
+    bool again = false;     // peer_up: the peer was connected before
+    bool closed = false;    // peer_lost: the other end has closed the connection
     Kind kind{};
     NodeId node;  // the node that gets the event
     NodeId peer;
-    // A Link's generation, the number of a freeze, a worker's turn, or a StateMachineId.
+    // For a timer, its StateMachineId. Otherwise a counter's value when the event was made, which
+    // shows whether it is outdated: Link::generation, Node::freeze_number, or a worker's `turn_`.
     uint32_t number = 0;
     // Detects stale events: the node's incarnation or generation for calls and timers, and
     // Link::ended for connections.
@@ -190,7 +193,8 @@ class World {
     Member self;
     std::vector<uint32_t> workers;
     NodeCounters counters;
-    // The current freeze, the total length of earlier ones, and the events that wait for the thaw.
+    // A *freeze* suspends the node's process. These hold the current freeze, the total length of
+    // earlier ones, and the events that wait for its end.
     bool frozen = false;
     uint32_t freeze_number = 0;  // numbers the freezes
     Instant frozen_since;
@@ -211,8 +215,8 @@ class World {
   void push_slot(Instant at, uint32_t slot);
   void push_call(NodeId node, Call& call, Instant at);
   void push_resume(const Worker& worker, Instant at);
-  Instant hand_over(Instant at);
-  Duration time_for(Duration cost, Worker& worker);
+  Instant hand_over(Instant at);  // `at` plus a delay; see WorldOptions::hand_over
+  Duration time_for(Duration cost, Worker& worker);  // how long this worker needs for that work
 
   // The run.
   void start();
@@ -220,10 +224,10 @@ class World {
   void arrive(uint32_t slot);
   void enqueue(uint32_t slot);
   void schedule_loop(NodeId id, Node& node);
-  void turn_loop(NodeId id);
+  void turn_loop(NodeId id);  // lets the node's loop handle its next event
   void handle(NodeId id, uint32_t slot);
   Event event_of(Record& record);
-  void note(const Record& record);
+  void note(const Record& record);  // adds it to the trace
   // Performs the actions, such as sends and timers, that the state machines have put into out_.
   void carry_out(NodeId id, int64_t cost_ns);
   void transmit(NodeId from, Outbox::Send& send, Instant at);
@@ -239,7 +243,7 @@ class World {
   bool is_stale(const Record& record);
   void ask_store(const Record& record);
   void notify_of_store(NodeId id);
-  void count_end(const JobOver& over);
+  void count_end(const JobOver& over);  // updates over_
   void end_job(NodeId id, const JobOver& over);
   void resume(uint32_t slot);
   bool done() const;
@@ -252,14 +256,16 @@ class World {
   void dial(NodeId from, NodeId to, Instant at);
   void connect(const Record& record);
   void peer_up(uint32_t slot);
+  // Schedules the event that tells the node `at_end` that it has lost its connection to `peer`.
   void lose(NodeId at_end, NodeId peer, const char* why, Instant at, bool closed = false);
   void apply(const Fault& fault);
   void drop_connection(NodeId a, NodeId b, Instant down_until, bool reset);
+  // Breaks the connection such that `a` notices at once, and `b` only at `end`.
   void half_open(NodeId a, NodeId b, Instant end);
   void end_half_open(const Record& record);
   void lose_what_is_underway(Link& link);
   void lose_all(std::vector<uint32_t>& slots);
-  void cut(NodeId from, NodeId to, Instant end);
+  void cut(NodeId from, NodeId to, Instant end);  // holds messages back until release()
   void release(NodeId from, NodeId to);
   void freeze_node(NodeId id, Instant end);
   void thaw_node(NodeId id);
@@ -270,7 +276,7 @@ class World {
 
   WorldOptions options_;
   Instant now_;
-  Random ties_;
+  Random ties_;  // orders events of the same instant
   Random random_;
   Trace trace_;
   EventQueue queue_;
@@ -284,11 +290,11 @@ class World {
   Instant store_away_until_;
   Outbox out_;
   uint64_t events_ = 0;
-  uint64_t popped_ = 0;
+  uint64_t popped_ = 0;  // events taken from the queue
   bool ran_ = false;
-  size_t nodes_left_ = 0;    // alive, and the job is not over on them
-  size_t workers_left_ = 0;  // running, on nodes that live
-  std::unique_ptr<Membership> clusterless_;
+  size_t nodes_left_ = 0;                    // alive, and the job is not over on them
+  size_t workers_left_ = 0;                  // running, on nodes that live
+  std::unique_ptr<Membership> clusterless_;  // the membership of start_without_cluster()
   size_t not_ready_ = 0;    // without cluster: how many nodes must still send StateReady
   size_t not_started_ = 0;  // without cluster: how many nodes have not had JobStarted
   bool any_over_ = false;

@@ -1,10 +1,11 @@
 // One node's memory for exact steps, which are synchronous training steps whose gradient does not
 // depend on which nodes compute it (state_machine.h). It holds the sum of the gradients of the
-// micro-batches that this node has computed, and the result of the step.
+// micro-batches that this node has computed, and the *result* of the step, which is the gradient
+// combined over all nodes.
 //
-// All tensors lie one after the other in one array, which the sum over the nodes (chunked_sum.h)
-// cuts into chunks without regard to their borders. That sum only reads the node's own sum, so if a
-// node fails in the middle of it, the others still have their work.
+// All tensors lie one after the other in one array, which the all-reduce (chunked_sum.h) cuts into
+// chunks without regard to the tensors' borders. The all-reduce does not modify the node's own sum,
+// so if a node fails in the middle of it, the others still have their work.
 //
 // Thread safety: the thread of the user's training loop calls add() and result(), and the event
 // loop everything else. The protocol keeps them apart (node_steps.h).
@@ -34,15 +35,17 @@ class Accumulator {
   size_t size() const { return starts_.back(); }
   size_t bytes_per_value() const { return is_fixed() ? sizeof(uint64_t) : sizeof(float); }
 
-  // Adds one of the `terms` micro-batches of a step. `ranges` holds the fixed-point range of each
-  // tensor (fixed_point.h). Returns the largest floating-point exponent in each tensor.
+  // Adds `weight` times the gradient of one micro-batch. `terms` is the number of micro-batches in
+  // the step. `ranges` holds the fixed-point range of each tensor (fixed_point.h). Returns the
+  // largest floating-point exponent in each tensor.
   // REQUIRES: each tensor has its declared size, or is empty.
   std::vector<Exponent> add(std::span<const std::span<const float>> tensors, double weight,
                             std::span<const Range> ranges, uint32_t terms);
   // Sets the node's sum to zero. It takes no time, because the next add() overwrites the memory.
   void clear();
 
-  // Whether any tensor that overlaps the chunk has a sum in this step.
+  // Whether any tensor that overlaps the chunk has a sum in this step. `outcome` holds everything
+  // that the nodes have agreed about the step, except for the tensors.
   bool has_sums_in(Chunk chunk, const StepOutcome& outcome) const;
   // Writes the node's sum of a chunk, as chunk.count * bytes_per_value() bytes.
   void copy_sums(Chunk chunk, std::byte* to) const;
@@ -51,7 +54,7 @@ class Accumulator {
   // Turns the sums over all nodes into the chunk's result.
   void finish(Chunk chunk, const std::byte* total, const StepOutcome& outcome,
               std::span<const Range> ranges);
-  // Fills the results of the tensors to which something not finite was contributed with NaN.
+  // Fills a tensor's result with NaN if any contribution to it was not finite.
   void mark_not_finite(const StepOutcome& outcome);
 
   std::span<float> result(Chunk chunk) const { return {result_.data() + chunk.first, chunk.count}; }

@@ -27,8 +27,8 @@ struct StepCall : Call {
   Op op;
 };
 
-// Waits until the node has the model. The result is the state that the program has to load, unless
-// the job has started from the program's own initial values.
+// Waits until the node has the model. The result is the state that the program has to load, or
+// nullopt if the job has started from the program's own initial values.
 struct FetchState : StepCall {
   FetchState() : StepCall(Op::fetch_state) {}
   std::optional<Snapshot> snapshot;  // out
@@ -56,6 +56,7 @@ struct Arrive : StepCall {
 // completes when they have received it.
 struct GiveState : StepCall {
   GiveState() : StepCall(Op::give_state) {}
+  // The bytes of the state, in consecutive pieces.
   std::vector<std::span<const std::byte>> parts;
   std::string note;
 };
@@ -68,8 +69,8 @@ struct NextMicroBatch : StepCall {
 };
 
 // Asks whether to add a micro-batch that the program has computed to this node's sum; another node
-// may have been faster. If the claim is accepted, the program calls NodeSteps::add() before the set
-// of nodes can change, and then ReportMicroBatch.
+// may have been faster. If the claim is accepted, the program calls NodeSteps::add(), which adds
+// the gradient, before the set of nodes can change. It then calls ReportMicroBatch.
 struct ClaimMicroBatch : StepCall {
   ClaimMicroBatch() : StepCall(Op::claim) {}
   Claim claim;  // in, and out

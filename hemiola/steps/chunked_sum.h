@@ -5,7 +5,8 @@
 // The array of all tensors is cut into chunks, which the nodes own in turn. Every node sends its
 // sum of a chunk to the chunk's owner (Kind::partial_sum). The owner adds them, converts the total
 // to floats, and sends these to everybody (Kind::summed_chunk). That is a reduce-scatter and an
-// all-gather, so a node sends and receives about 12 bytes per value however many nodes there are.
+// all-gather, so however many nodes there are, each sends and receives about 12 bytes per value: 8
+// for a sum in 64-bit fixed point, and 4 for a float.
 //
 // A node sends its sum of a chunk only when it has the results of all chunks that are more than
 // Tuning::window chunks before it. Since a result needs the sums of all nodes, the slowest one sets
@@ -27,11 +28,12 @@ namespace hemiola::steps {
 
 class ChunkedSum {
  public:
-  // `accumulator` must outlive this.
+  // `accumulator` holds this node's sums and receives the result. It must outlive this.
   ChunkedSum(NodeId self, uint32_t nodes, const Tuning& tuning, Accumulator& accumulator);
 
-  // `ranges` holds the fixed-point range of each tensor (fixed_point.h). `contributes` says whether
-  // this node has added a micro-batch in this step.
+  // Starts the all-reduce of a step, whose results other than tensors are in `outcome`. `ranges`
+  // holds the fixed-point range of each tensor (fixed_point.h). `contributes` says whether this
+  // node has added a micro-batch in this step.
   void begin(const StepOutcome& outcome, std::vector<Range> ranges, bool contributes, Outbox& out);
   // Other nodes may begin earlier, so this may be called before begin().
   void on_partial_sum(const Bytes& body, Outbox& out);
@@ -41,10 +43,10 @@ class ChunkedSum {
   bool take_finished();
 
  private:
-  // A chunk of this node, for which it has the sums of some nodes.
+  // The running total of a chunk that this node owns.
   struct Total {
     std::optional<MutableBytes> sums;  // unset while all of them were empty
-    uint32_t nodes = 0;
+    uint32_t nodes = 0;                // how many nodes' sums it contains
   };
 
   NodeId owner_of(uint32_t number) const { return NodeId{number % nodes_}; }

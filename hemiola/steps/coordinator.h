@@ -1,11 +1,12 @@
 // The part of the exact steps protocol (synchronous training; see state_machine.h) that runs on the
 // *leader*, the node that coordinates the job. It assigns micro-batches to the nodes, starts the
-// sum of their gradients, and *commits* the step when all have the result. It handles no tensors.
+// sum of their gradients, and *commits* the step when all have that sum. It handles no tensors.
 //
 // A coordinator lives until the set of nodes changes, and knows nothing that the nodes could not
-// tell its successor. It begins by asking every node where it is. If any has committed a step, then
-// all have the result of that step, so the others commit it too. The micro-batches that survivors
-// have added in the current ("open") step stay valid, and only the rest is assigned again.
+// tell its successor. It begins by asking every node how far it has come. If any has committed a
+// step, then all have the summed gradients of that step, so the others commit it too. The
+// micro-batches that the surviving nodes have added to their sums in the current ("open") step stay
+// valid, and only the rest is assigned again.
 #pragma once
 
 #include <functional>
@@ -43,14 +44,18 @@ class Coordinator {
   void on_timer(Instant now, Outbox& out);
 
  private:
-  void resume(Outbox& out);
+  void resume(Outbox& out);  // continues from the statuses of all nodes
+  // An Arrival says that a node's training code has reached a step or a collective operation.
   void on_arrival(NodeId node, const Arrival& arrival, Outbox& out);
+  // A Claim asks whether a node may add a micro-batch, which another node may have computed too.
   void on_claim(NodeId node, Claim claim, Instant now, Outbox& out);
   void add_report(MicroBatchReport report);
   // Does everything that the messages so far allow.
   void advance(Instant now, Outbox& out);
   void open_scheduler();
   StepOutcome outcome_of_reports() const;
+  // Starts the sum over the nodes, or repeats the step if a gradient has not fitted its fixed-point
+  // range.
   void begin_sum_or_repeat(Outbox& out);
   void commit(Outbox& out);
   void send_to_all(Kind kind, const Bytes& body, Outbox& out) const;
@@ -59,7 +64,7 @@ class Coordinator {
   const Options& options_;
   const uint32_t nodes_;
   const ClusterLink cluster_;
-  Meeting meeting_;
+  Meeting meeting_;  // tracks the nodes' Arrivals
   MicroBatchScheduler scheduler_;
   std::vector<std::pair<NodeId, StepStatus>> statuses_;  // until all nodes have sent theirs
   bool has_failed_ = false;

@@ -30,8 +30,8 @@ struct Range {
   static constexpr int kHeadroom = 10;
   // The largest value must keep this many bits, which is a few more than a float has.
   static constexpr int kMinBits = 28;
-  // A range shrinks by this many bits per step, so one quiet step does not cause an overflow in the
-  // next.
+  // A range shrinks by this many bits per step, so one step with small gradients does not cause an
+  // overflow in the next.
   static constexpr int kShrinkPerStep = 2;
   // With at least this limit, the conversion shifts out the whole mantissa of a zero or a denormal.
   static constexpr int kMinLimit = 63;
@@ -42,8 +42,8 @@ struct Range {
   // A range for values whose largest has this exponent.
   static Range around(Exponent largest);
 
-  // A value with this exponent would be converted to an integer between 2^62 and 2^63. The limit is
-  // lower by as many bits as the sum of `terms` values needs.
+  // Returns the exponent of a value that would be converted to an integer between 2^62 and 2^63. It
+  // is limit + ceil(log2(terms)), which leaves room for a sum of `terms` values.
   int top(uint32_t terms) const;
   // The value of the integer 1.
   double unit(uint32_t terms) const;

@@ -7,8 +7,9 @@
 //
 // - Programs that arrive at different positions would wait for each other forever, so that is an
 //   error.
-// - If a new process has no model yet, the first program to arrive sends it its state. The new
-//   program loads it when it comes to the same position, which the job cannot pass without it.
+// - If a new process has no model yet, the first program to arrive sends its state to that process.
+//   The new program loads the state when it reaches the same position, and the job waits for it
+//   there.
 // - If the arrivals carry hashes of the model, the nodes that differ from the majority get the
 //   state of a node of the majority.
 //
@@ -29,7 +30,8 @@ namespace hemiola::steps {
 
 class Meeting {
  public:
-  // `names` are the numbers by which people know the nodes, by rank.
+  // `names` gives, for each rank (position among the current nodes), the node's number in messages
+  // to the user.
   explicit Meeting(std::vector<NodeId> names);
 
   void set_lacks_model(NodeId node) { need_state_.insert(node); }
@@ -57,6 +59,7 @@ class Meeting {
   const std::vector<NodeId> names_;
   std::set<NodeId> need_state_;
   std::optional<NodeId> donor_;  // it is sending its state to those nodes
+  // Whether the user has been told that the nodes' models differed.
   bool has_warned_of_drift_ = false;
 
   // At the current position.
@@ -64,6 +67,7 @@ class Meeting {
   NodeId first_to_arrive_;
   std::vector<std::optional<uint64_t>> hashes_;  // by rank
   std::vector<NodeId> waiting_;                  // they have arrived, and may not proceed yet
+  // The number of programs that were allowed to proceed.
   size_t released_ = 0;
   bool has_compared_ = false;
   bool wants_pause_ = false;

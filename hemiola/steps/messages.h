@@ -1,7 +1,8 @@
-// The messages of the exact steps protocol (synchronous training; see state_machine.h), in the
-// order in which a step uses them. Nodes are named by their rank, so the *leader*, which
-// coordinates them, is node 0. A *program* is the user's training loop on one node. The *open* step
-// is the current one, and a step is *committed* when every node has its result.
+// The messages of the protocol for *exact steps* (state_machine.h), in the order in which a step
+// uses them. An exact step is a synchronous training step whose result does not depend on which
+// nodes computed it. Nodes are named by their rank, so the *leader*, which coordinates them, is
+// node 0. A *program* is the user's training loop on one node. The *open* step is the current one,
+// and a step is *committed* when every node has its result.
 //
 // All of them travel in streams (core/streams.h), which neither lose nor reorder them. decode()
 // throws Error for a body that is malformed. The messages that carry tensors and state are
@@ -34,10 +35,11 @@ struct OpenStep {
 };
 
 // Kind::micro_batch_added, node -> leader: the node has added a micro-batch to its sum.
+// `largest` has, for each tensor, the exponent of its largest value.
 struct MicroBatchReport {
   uint32_t index = 0;
   uint64_t examples = 0;
-  double weight = 0;
+  double weight = 0;  // of the micro-batch in the step's means
   // Numbers of which the program wants the mean, such as the loss.
   std::vector<double> values;
   std::vector<Exponent> largest;  // by tensor
@@ -60,7 +62,7 @@ struct StepStatus {
 // Kind::arrival, node -> leader: the node's program has reached a step or a collective operation.
 struct Arrival {
   // The position in the program, which must be equal on all nodes.
-  uint32_t operations_done = 0;
+  uint32_t operations_done = 0;  // collective operations
   uint64_t steps_done = 0;
   uint32_t micro_batches = 0;  // of the step; 0 at a collective operation
 
@@ -113,20 +115,21 @@ struct Claim {
 };
 
 // Kind::begin_sum, leader -> all: every micro-batch is in the sum of one node. This has all results
-// of the step except for the tensors.
+// of the step except for the tensors. `largest` is as in MicroBatchReport.
 struct StepOutcome {
   uint32_t micro_batches = 0;
   StepTotals totals;
   std::vector<Exponent> largest;  // by tensor
-  // The programs are to meet before the next step, to write a checkpoint or to stop.
+  // All programs should wait for each other before the next step, to write a checkpoint or to stop.
   bool pause = false;
 
   void write(Writer& out) const;
   static StepOutcome read(Reader& in);
 };
 
-// Kind::proceed (leader -> node), Kind::has_result and Kind::state_received (node -> leader) have
-// no body.
+// Three messages have no body. Kind::proceed, leader -> node, lets a program continue after its
+// Arrival. Kind::has_result and Kind::state_received, node -> leader, confirm that the node has the
+// step's result, or the state that another node has sent it.
 
 // Throws Error unless `is_valid`.
 void require_well_formed(bool is_valid);

@@ -1,14 +1,14 @@
 // One node's state in the exact steps protocol (synchronous training; see state_machine.h). It
 // outlives changes of the set of nodes, whereas the state machine is created anew after each. The
 // *program* is the user's training loop. The *open* step is the current one, and a step is
-// *committed* when every node has its result.
+// *committed* when every node has its *result*, the sum of the gradients of all micro-batches.
 //
 // Thread safety: it belongs to the event loop, with two exceptions that need no lock, because the
 // protocol makes the loop leave these parts alone meanwhile:
 //
-// - From the permission to add a micro-batch (an accepted Claim) until it reports that it has, the
-//   program calls add().
-// - From the commit of a step until its arrival at the next one, the program uses the result.
+// - The program calls add() after it has got the permission to add a micro-batch (an accepted
+//   Claim), and before it reports that it has done so.
+// - The program uses the result after the commit of a step, until it reaches the next step.
 #pragma once
 
 #include <optional>
@@ -35,11 +35,12 @@ struct NodeSteps {
   }
 
   const Options options;
-  Accumulator accumulator;
+  Accumulator accumulator;  // sums the gradients
 
   // The program has the job's model, or will get it from `snapshot`.
   bool has_model = false;
-  // A state from another node or from a checkpoint, until the program takes it.
+  // A program's state (model and optimiser) from another node or from a checkpoint, until the
+  // program takes it.
   std::optional<Snapshot> snapshot;
 
   OpenStep open;

@@ -13,7 +13,7 @@ namespace hemiola::steps {
 // Deliberate defects. Tests enable them as negative controls, to show that their checks work.
 enum class Sabotage : uint8_t {
   none,
-  accepts_duplicates,  // both copies of a duplicated micro-batch are added
+  accepts_duplicates,  // a micro-batch that was computed twice is added twice
   forgets_added,       // after the set of nodes changes, a node does not say what it has added
   commits_early,       // a step counts as complete as soon as one node has its result
   ignores_overflow,    // a step is not repeated if its values do not fit the fixed-point range
@@ -21,8 +21,8 @@ enum class Sabotage : uint8_t {
 
 // How large messages are. Tests make them small, so that a small model needs many of them.
 struct Tuning {
-  size_t chunk_values = size_t{32} << 10;        // in a message of the sum
-  size_t state_chunk_bytes = size_t{256} << 10;  // in a message of a state transfer
+  size_t chunk_values = size_t{32} << 10;        // values in a message of the all-reduce
+  size_t state_chunk_bytes = size_t{256} << 10;  // in a message that copies the model to a node
   uint32_t window = 32;                          // messages that may be unanswered
   Sabotage sabotage = Sabotage::none;
 };

@@ -1,10 +1,11 @@
 // Decides which node computes which micro-batch, so that a synchronous training step
 // (state_machine.h) ends as early as it can.
 //
-// Shares that are fixed in advance suffer from every wrong estimate of a node's speed, but a node
-// that learns of a micro-batch only when it asks cannot prefetch its data. So the scheduler does
-// both. One step ahead it plans a share for each node, in proportion to the measured speeds. A node
-// works through its own share, and then takes from the end of the share that would take longest.
+// If each node's share of the micro-batches is fixed in advance, every wrong estimate of a speed
+// delays the step. If micro-batches are assigned on demand, nodes cannot prefetch their data. So
+// the scheduler combines the two. One step ahead it plans a share for each node, in proportion to
+// the measured speeds. A node works through its own share, and then takes from the end of the share
+// that would take longest.
 //
 // Near the end of a step, a slow node gets no micro-batch that the faster ones would reach sooner.
 // When nothing is left to assign, an idle node duplicates a micro-batch that another node is
@@ -44,6 +45,7 @@ class MicroBatchScheduler {
   Decisions assign(Instant now);
 
  private:
+  // The micro-batch that a node is computing.
   struct Task {
     uint64_t step = 0;
     uint32_t index = 0;
@@ -60,6 +62,7 @@ class MicroBatchScheduler {
 
   double seconds_of(const Node& node) const { return node.seconds > 0 ? node.seconds : typical_; }
   void plan_next_step(uint32_t count);
+  // Updates the node's estimate with the time that one micro-batch took.
   void measure(Node& node, double seconds);
   Duration time_left(const Node& node, Instant now) const;
   // If faster nodes would finish all unassigned micro-batches before this node finishes one,

@@ -18,8 +18,8 @@
 // duplicated micro-batch delays nobody.
 //
 // A state machine lives for one *generation*, the time between two changes of the set of nodes (the
-// members), and starts from what its predecessor has left in NodeSteps. coordinator.h explains how
-// the leader finds out where the job is.
+// members), and starts from what its predecessor has left in NodeSteps, the node's lasting state of
+// this protocol. coordinator.h explains how the leader finds out where the job is.
 //
 // Invariants:
 // - Among the members, each micro-batch of the open step is in at most one accumulator.
@@ -42,7 +42,8 @@ namespace hemiola::steps {
 class StepStateMachine : public StateMachine {
  public:
   // `steps` must outlive this. `self` is this node's rank, and `members` are the NodeIds by rank.
-  // The node has one worker.
+  // `cluster` has callbacks into the state machine that manages the members. The node has one
+  // worker.
   StepStateMachine(NodeSteps& steps, NodeId self, const std::vector<NodeId>& members,
                    ClusterLink cluster);
 
@@ -55,8 +56,8 @@ class StepStateMachine : public StateMachine {
   void on_begin_sum(StepOutcome outcome, Outbox& out);
   void keep_received_state(Outbox& out);
 
-  // Each of these takes the program's call as far as is possible now, and returns whether it is
-  // complete.
+  // Each of these takes the program's call (its blocking request to this state machine) as far as
+  // is possible now, and returns whether it is complete.
   bool serve(StepCall& call, Outbox& out);
   bool serve_arrival(Arrive& call, Outbox& out);
   bool serve_state(GiveState& call, Outbox& out);
@@ -68,6 +69,7 @@ class StepStateMachine : public StateMachine {
   std::optional<Coordinator> coordinator_;  // on the leader
   ChunkedSum sum_;
   StepOutcome outcome_of_sum_;
+  // These three transfer the program's state (its model and optimiser) to a node that lacks it.
   StateReceiver receiver_;
   std::optional<Snapshot> received_;
   std::optional<StateSender> sender_;
@@ -79,7 +81,7 @@ class StepStateMachine : public StateMachine {
   // From the leader, until the program takes them.
   bool knows_open_step_ = false;  // no call is served until this is set
   bool may_proceed_ = false;
-  std::optional<SendState> state_order_;
+  std::optional<SendState> state_order_;  // to which nodes the program's state must be sent
   std::optional<Assignment> assignment_;
   std::optional<Claim> claim_answer_;
   std::optional<StepsFailed> failure_;

@@ -29,7 +29,8 @@ struct Snapshot {
 
 class StateSender {
  public:
-  // Begins to send. The memory of `parts` must stay valid until is_done().
+  // Begins to send the state, which is the concatenation of `parts`. `tuning` gives the sizes of a
+  // chunk and of the window. The memory of `parts` must stay valid until is_done().
   StateSender(std::span<const NodeId> receivers, std::vector<std::span<const std::byte>> parts,
               const std::string& note, const Tuning& tuning, Outbox& out);
 
@@ -58,7 +59,8 @@ class StateReceiver {
   std::optional<Snapshot> on_chunk(NodeId sender, const Bytes& body, Outbox& out);
 
  private:
-  // Not a MutableBytes, whose cache would keep this memory while the first step needs its own.
+  // Not a MutableBytes, whose allocator would keep this large buffer for reuse after it is freed,
+  // just when the first training step needs memory.
   std::shared_ptr<std::byte[]> state_;
   size_t size_ = 0;
   std::string note_;

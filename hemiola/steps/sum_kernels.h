@@ -1,5 +1,6 @@
 // The loops that add the gradient tensor of one micro-batch to a node's sum, in fixed or floating
-// point, for one instruction set (kernels/vec.h). This header must not contain inline functions.
+// point, for one instruction set (kernels/vec.h). This header must not contain inline functions,
+// because it is compiled once for each instruction set.
 #pragma once
 
 #include <cstddef>

@@ -1,6 +1,8 @@
-// Writes consistent checkpoints of a distributed run, in bounded memory. Training pauses while the
-// state is copied into a pool of buffers. A node whose state is larger than the pool waits for its
-// disk until the rest fits.
+// Writes consistent checkpoints of a distributed run, in bounded memory. A checkpoint consists of
+// *shards*, which are files with one node's share of the state, and a *manifest* that lists them. A
+// node's *part* is its shards with a partial manifest that lists only these. Training pauses while
+// the state is copied into a pool of buffers. A node whose state is larger than the pool waits for
+// its disk until the rest fits.
 //
 // A checkpoint is taken at a point where no worker trains, usually between epochs:
 //
@@ -41,8 +43,7 @@ namespace hemiola {
 
 // Each node has one instance for the whole run, which its workers share. The node's first worker
 // acts for the node; the others only take part in the all-reduce sums (`Sum`) that synchronise the
-// steps above. A shard is a file with one node's share of the state, and the manifest lists the
-// files of a checkpoint.
+// steps above. A `port` is a worker's interface to its node.
 class Checkpoints {
  public:
   using Log = std::function<void(Level, const std::string&)>;
@@ -70,14 +71,17 @@ class Checkpoints {
     bool last = false;    // whether this is the run's final checkpoint
     bool forced = false;  // it is written even if none is due
     const TableSet& tables;
-    ReplicaSet* replicas = nullptr;
-    uint64_t examples = 0;         // in a pass
-    std::function<void()> gather;  // brings the whole model to each node; all workers call it
-    std::function<std::vector<EpochRecord>()> epochs;
-    RowsRecovered recovered{};       // so far; a resumed run still reports the rows that were lost
+    ReplicaSet* replicas = nullptr;  // whole copies of the model, if the job averages them
+    uint64_t examples = 0;           // the number of examples in a pass over the data
+    std::function<void()> gather;    // brings the whole model to each node; all workers call it
+    std::function<std::vector<EpochRecord>()> epochs;  // returns each epoch's times and metrics
+    // What has happened to the rows of failed nodes so far. It is saved so that a resumed run still
+    // reports the rows that were lost.
+    RowsRecovered recovered{};
     const Contents* held = nullptr;  // if set, it is written instead of the current state
-    // If set, worker 0 calls it when a checkpoint is really taken. The byte ranges that it returns
-    // must stay valid until at() returns.
+    // Returns the state of the user's training code. If it is set, worker 0 calls it when a
+    // checkpoint is really taken. The byte ranges that it returns must stay valid until at()
+    // returns.
     std::function<ProgramState()> program_state;
   };
   // Takes a checkpoint if one is due. This is a collective: every worker of the job must call it at
@@ -91,13 +95,13 @@ class Checkpoints {
   // failed because a disk was full.
   bool settle(const Place& place, WorkerPort& port, const Sum& sum);
   // On node 0: whether workers that have trained for `seconds` without interruption should pause
-  // for a checkpoint.
+  // for a checkpoint. `elapsed` is the time since the run began.
   bool is_overdue(double elapsed, double seconds) const {
     const double every = options_.every.seconds;
     return every > 0 && elapsed - last_elapsed_ >= every && seconds >= every / 4;
   }
 
-  // Call this when the membership changes. Node 0 then waits only briefly for the other nodes'
+  // Call this when the set of nodes changes. Node 0 then waits only briefly for the other nodes'
   // parts.
   void hurry() { short_timeout_ = true; }
   // Call this when the run has ended, successfully or not. Waits for the checkpoint being written.
@@ -118,7 +122,7 @@ class Checkpoints {
     Manifest manifest;  // with the shards of this node, once they are written
     std::string path;
     std::vector<std::shared_ptr<ShardFile>> files;   // one per table, or one for all replicas
-    std::shared_ptr<ProgramStateFile> program_file;  // null if the program has no state of its own
+    std::shared_ptr<ProgramStateFile> program_file;  // null without Point::program_state
     uint32_t node = 0;
     bool last = false;
   };
@@ -128,9 +132,11 @@ class Checkpoints {
     uint32_t sequence = 0;    // 0 to skip, because the previous one is still being written
     bool has_folder = false;  // node 0 has created it
   };
+  // Step 1 above. `acts_for_node` is true in the node's first worker.
   Next agree(const Point& point, bool acts_for_node, const Sum& sum);
   std::string path_of(uint32_t sequence) const;
   bool make_folder(const std::string& path) const;
+  // Whether all nodes can see the checkpoint's folder.
   enum class Visibility : uint8_t {
     not_by_all,
     by_all,
@@ -138,10 +144,13 @@ class Checkpoints {
   };  // by_transfer: some nodes upload
   Visibility check_visibility(const Point& point, uint32_t sequence, bool acts_for_node,
                               const Sum& sum);
+  // Step 2. Returns false if no consistent snapshot was found.
   bool copy(const Point& point, uint32_t sequence, WorkerPort& port, const Sum& sum);
   std::optional<Contents> content(const Point& point, WorkerPort& port, const Sum& sum);
   void begin_writing(const Point& point, uint32_t sequence, const Contents& contents);
+  // Step 3, after the shards' bytes have been written.
   void end_of_writing(const std::shared_ptr<Writing>& writing);
+  // Step 4.
   void publish(Writing& writing);
   Manifest wait_for_part(const Writing& writing, uint32_t node) const;
 
@@ -154,12 +163,13 @@ class Checkpoints {
   // Only the first worker of the node writes these.
   std::vector<uint32_t> begun_;       // in order
   std::atomic<double> last_elapsed_;  // the run's time at the last checkpoint
-  CheckpointTotals totals_;           // except for the following, which the background counts
+  CheckpointTotals totals_;           // except for the next three, from the background thread
   std::atomic<uint64_t> written_{0}, failed_{0}, bytes_{0};
-  std::atomic<bool> part_failed_{false};  // this node's part has failed since the last agreement
+  std::atomic<bool> part_failed_{false};  // this node's part has failed since the last agree()
   std::atomic<bool> short_timeout_{false};
-  std::atomic<bool> parts_lost_{false};                  // missing parts will never arrive
-  std::atomic<bool> was_full_{false}, has_last_{false};  // about the latest checkpoint
+  std::atomic<bool> parts_lost_{false};  // missing parts will never arrive
+  // Whether the latest checkpoint met a full disk, and whether the run's final one is complete.
+  std::atomic<bool> was_full_{false}, has_last_{false};
   bool warned_of_unshared_folder_ = false;  // the warning about an unshared folder has been logged
   Background background_;
 };

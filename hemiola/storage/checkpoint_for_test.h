@@ -42,7 +42,7 @@ class ThreadAllReduce {
   const size_t members_;
   std::mutex mutex_;
   std::condition_variable changed_;
-  size_t come_ = 0;
+  size_t come_ = 0;  // threads that have arrived in this round
   uint64_t round_ = 0;
   std::vector<double> sum_, result_;
 };
@@ -91,6 +91,7 @@ struct CheckpointedJob {
     return {{"words", std::vector<std::vector<float>>(23, {0, 0, 0}), {}, 2},
             {"plain", std::vector<std::vector<float>>(5, {0}), {}, 0}};
   }
+  // The description of the job that each checkpoint stores.
   static Manifest about() {
     Manifest m;
     m.job = "job";
@@ -107,7 +108,7 @@ struct CheckpointedJob {
     return static_cast<float>(key + 1000 * epoch);
   }
 
-  // Trains one more epoch, up to the point after its end.
+  // Simulates one more epoch, and then lets all nodes begin a checkpoint if one is due.
   void epoch(bool last = false, double seconds = 1) {
     elapsed += seconds;
     progress_log.close(progress_log.pass(), {{0.5, 10}, {}, elapsed});
@@ -148,7 +149,7 @@ struct CheckpointedJob {
   }
 
   CheckpointOptions options;
-  std::vector<std::unique_ptr<TableSet>> sets;
+  std::vector<std::unique_ptr<TableSet>> sets;  // by node: its parameter tables
   std::function<ProgramState()> program_state;
   std::mutex mutex;                // guards said and saved
   std::vector<std::string> said;   // the lines that were logged

@@ -29,13 +29,14 @@ struct CheckpointOptions {
   // Checkpoints are numbered, and `resumed` is the one that this run resumed from. The later ones,
   // up to `last_before`, were damaged, and are deleted.
   uint32_t resumed = 0, last_before = 0;
-  uint32_t buffer_bytes = 1 << 20;
-  uint32_t buffers = 64;  // hold the data that wait to be written
+  uint32_t buffer_bytes = 1 << 20;  // the size of each of the `buffers`
+  uint32_t buffers = 64;            // hold the data that wait to be written
   // How long node 0 waits for the other nodes' parts of a checkpoint after it has written its own.
   // The short timeout applies once it knows that a node may have failed.
   double patience_seconds = 60, short_patience_seconds = 2;
 };
 
+// Registers the fields of `o` as settings that the user can set.
 void declare(Settings& s, CheckpointOptions& o);
 
 }  // namespace hemiola

@@ -23,8 +23,9 @@
 
 namespace hemiola {
 
-// Throws Error if the checkpoint's tables have other shapes or optimizers than the job's. Tables
-// whose rows depend on the data may have more rows or fewer.
+// `manifest` describes the checkpoint's contents, and `now` the job's current tables (matrices of
+// parameters). Throws Error if the tables differ in shape or optimizer. Tables whose rows depend on
+// the data may have more rows or fewer.
 void require_fits(const Manifest& manifest, const JobData& now);
 
 // Tables are read in bounded memory (stored_rows.h), and by one thread at a time. If the data have
@@ -34,9 +35,10 @@ class CheckpointReader {
   // REQUIRES: the checkpoint is verified. Throws Error if its files contradict the manifest.
   explicit CheckpointReader(GoodCheckpoint checkpoint);
   // With this constructor, keys refer to the job's current rows. It also throws Error if the tables
-  // have other shapes, or if the checkpoint has none of the job's rows.
-  // The stamps of exact tables (JobTable::exact) are restored only with `keeps_stamps`, and only if
-  // the job has as many as the checkpoint.
+  // have different shapes, or if the checkpoint has none of the job's rows. In some tables
+  // (JobTable::exact) each row ends with *stamps*, floats that record which updates it contains.
+  // They are restored only with `keeps_stamps`, and only if the job's rows have as many as the
+  // checkpoint's.
   CheckpointReader(GoodCheckpoint checkpoint, const JobData& now, bool keeps_stamps = false);
 
   const std::string& path() const { return good_.path; }
@@ -68,8 +70,9 @@ class CheckpointReader {
   // it had none.
   std::vector<float> momentum() const;
 
-  // The state that the program stored with the checkpoint, if any. Its bytes are memory-mapped, and
-  // stay valid without this reader. Throws Error if the file has been removed or has changed size.
+  // The state that the user's program stored with the checkpoint, if any. Its bytes are
+  // memory-mapped, and stay valid without this reader. Throws Error if the file has been removed or
+  // has changed size.
   std::optional<StoredProgramState> program_state() const {
     return map_program_state(good_.path, good_.manifest);
   }

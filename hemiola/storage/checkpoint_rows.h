@@ -24,13 +24,16 @@ class CheckpointRows final : public RowSource {
 
   // `begun` has the numbers of the checkpoints that this node began to write
   // (Checkpoints::begun()). `resumed` is the path of the checkpoint that the run has resumed from,
-  // or empty. The row names in `now` must outlive this object.
+  // or empty. `now` describes the running job's tables, and the row names in it must outlive this
+  // object.
   CheckpointRows(std::string folder, std::vector<uint32_t> begun, std::string resumed, JobData now,
                  Log log);
 
-  // The newest of `begun` that is complete, which means that it has a manifest.
+  // The newest of `begun` that is complete, which means that it has a manifest (the list of its
+  // files).
   uint32_t newest() override;
-  // Verifies the checksums, and falls back to an older checkpoint if one is damaged.
+  // Verifies a portion of the checksums of the checkpoint with this number, and returns false if it
+  // must be called again. It falls back to an older checkpoint if one is damaged.
   bool prepare(uint32_t number) override;
   std::string open(uint32_t number) override;
   bool fill(TableId table, Key key, std::span<float> row) override;
@@ -38,6 +41,7 @@ class CheckpointRows final : public RowSource {
   void close() override { reader_.reset(); }
 
  private:
+  // The paths of the checkpoints to try, the newest last.
   std::vector<std::string> candidates(uint32_t number) const;
   void warn_of(const Error& error) const;
 

@@ -1,7 +1,8 @@
 // Verifies the checksums of a checkpoint's files in portions.
 //
-// A running job that has lost rows reloads them from a checkpoint. Reading gigabytes in one call
-// would keep the node from sending heartbeats, and the other nodes would take it for failed.
+// A running job that has lost rows of its model reloads them from a checkpoint. Reading gigabytes
+// in one call would keep the node from sending heartbeats, and the other nodes would take it for
+// failed.
 #pragma once
 
 #include <cstdint>
@@ -15,6 +16,7 @@ namespace hemiola {
 
 class GradualVerifier {
  public:
+  // `manifest` lists the checkpoint's files and their checksums.
   GradualVerifier(std::string folder, const Manifest& manifest);
 
   // Reads at most `most_bytes`, and returns true when all files have been verified. Throws Error,

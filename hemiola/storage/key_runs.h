@@ -3,7 +3,7 @@
 //
 // Each node saves its rows in a file called a shard. A shard lists them in groups called
 // partitions, and the keys of a partition are evenly spaced, for example 5, 1029, 2053. A few
-// thousand such runs therefore describe a table of any size.
+// thousand such sequences, called *runs*, therefore describe a table of any size.
 #pragma once
 
 #include <cstdint>

@@ -23,8 +23,8 @@ namespace hemiola {
 struct TestTable {
   std::string name;
   std::vector<std::vector<float>> rows;  // the values
-  std::vector<std::string> names;        // empty: none
-  uint32_t state_columns = 0;            // of optimiser state; in row k they all hold -k
+  std::vector<std::string> names;        // of the rows; empty: they have none
+  uint32_t state_columns = 0;            // floats of optimiser state; in row k all are -k
   std::vector<uint64_t> ids = {};        // of the rows of a sparse table; empty: it is dense
   RowOptimizer optimizer = {};
 };
@@ -49,6 +49,8 @@ inline std::vector<TestTable> example_model(uint32_t rows = 7) {
   return {words, plain};
 }
 
+// A manifest is the metadata file of a saved model. Its `facts` are named numbers that predictions
+// need.
 inline Manifest example_manifest() {
   Manifest m;
   m.job = "job";
@@ -64,6 +66,7 @@ inline TableSpec spec_of(const TestTable& table) {
   return {table.name, rows, values + table.state_columns, values, {}, table.optimizer};
 }
 
+// Supplies the rows of TestTables to the engine, as a checkpoint would.
 class TestRows final : public RowSource {
  public:
   explicit TestRows(const std::vector<TestTable>& tables) : tables_(tables) {}
@@ -125,6 +128,7 @@ inline JobData test_data(const std::vector<TestTable>& tables) {
 }
 
 // Performs the steps of saving a model as the workers of a job would, but one node after the other.
+// Each step returns a vector, and `sums` is the sum of these vectors over all nodes.
 inline void take_steps(const std::vector<std::unique_ptr<ModelSaver>>& nodes,
                        std::vector<double>& sums) {
   for (uint32_t s = 0; s < ModelSaver::kSteps; ++s) {
@@ -137,6 +141,8 @@ inline void take_steps(const std::vector<std::unique_ptr<ModelSaver>>& nodes,
   }
 }
 
+// `known` is the content of the model's known.txt, which holds what predictions need to know of the
+// training data.
 inline void save_model(const std::string& folder, const Manifest& about,
                        const std::vector<TestTable>& tables, uint32_t nodes = 1,
                        const std::string& known = {}) {
@@ -152,7 +158,8 @@ inline void save_model(const std::string& folder, const Manifest& about,
   for (const auto& saver : savers) saver->finish(sums);
 }
 
-// A manifest in version 1 of the format. That has no checksum, so tests may edit it.
+// Converts the text of a manifest to version 1 of the format. That has no checksum, so tests may
+// edit it.
 inline std::string first_version(std::string manifest) {
   manifest.resize(manifest.rfind(",\n  \"checksum\""));
   manifest.replace(manifest.find("\"version\": 3"), 12, "\"version\": 1");

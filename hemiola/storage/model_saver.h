@@ -24,8 +24,9 @@ namespace hemiola {
 // the caller sums the results of step() over all nodes, which also acts as a barrier:
 //
 //   0. Each node writes its shards under temporary names.
-//   1. Node 0 drafts the manifest, and removes the old model if their file names collide.
-//   2. Each node renames its shards. finish() then publishes the manifest.
+//   1. Node 0 writes the manifest under a temporary name, and removes the old model if their file
+//      names collide.
+//   2. Each node renames its shards. finish() then *publishes* (renames) the manifest.
 //
 // An old model thus stays until the new one is on all disks. Repeating the steps replaces the
 // model.
@@ -35,9 +36,9 @@ class ModelSaver {
  public:
   static constexpr uint32_t kSteps = 3;
 
-  // `about` is the manifest without its tables. `known` incrementally produces the text about the
-  // training data that is saved with the model (ModelReader::known()), and is called on node 0
-  // only.
+  // `about` is the manifest without its tables. `data` describes the tables, including the names of
+  // their rows. `known` is called on node 0 only. It writes, piece by piece, a text about the
+  // training data that is saved with the model (ModelReader::known()).
   using KnownText = std::function<void(const std::function<void(std::string_view)>& write)>;
   ModelSaver(std::string folder, Manifest about, JobData data, const TableSet& tables,
              KnownText known = {}, const FileStore& store = disk());
@@ -63,8 +64,8 @@ class ModelSaver {
   // `sums` holds the summed results of the previous step, through which nodes learn of a failure.
   std::vector<double> step(uint32_t number, std::span<const double> sums);
 
-  // Call this after the last step. Node 0 then publishes the names and the manifest. Throws Error
-  // if saving has failed on this node, whose files are then removed.
+  // Call this after the last step. Node 0 then publishes the files of row names and the manifest.
+  // Throws Error if saving has failed on this node, whose files are then removed.
   void finish(std::span<const double> sums);
 
   const std::string& folder() const { return folder_; }
@@ -73,12 +74,13 @@ class ModelSaver {
 
  private:
   bool is_leader() const { return tables_.place().self.value == 0; }
+  // Where the rows, size and checksum of a shard are among the numbers that step() returns.
   size_t result_index(size_t table, uint32_t node) const;
   void write_shards(std::span<double> out);
-  void take_shards(std::span<const double> sums);
+  void take_shards(std::span<const double> sums);  // enters all nodes' shards in the manifest
   std::string shard_of(size_t table, uint32_t node) const;
   void remove_old_model();
-  void write_texts();
+  void write_texts();  // the row names, and the text from `known`
   void write_known();
   void draft_manifest();
 

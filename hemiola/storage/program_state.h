@@ -1,7 +1,8 @@
-// A program may keep its model outside the engine's tables, as one that uses PyTorch does. Its
-// checkpoints then need that state too. The program hands it over as a list of byte ranges, which
-// become one file of the checkpoint. The engine does not interpret the file, but lists it in the
-// manifest, so it is verified, transferred and removed like every other file.
+// The user's training program may keep its model outside the engine's parameter tables, as one that
+// uses PyTorch does. Its checkpoints then need that state too. The program hands it over as a list
+// of byte ranges, which become one file of the checkpoint. The engine does not interpret the file,
+// but lists it in the manifest (the checkpoint's table of contents), so it is verified, transferred
+// and removed like every other file.
 #pragma once
 
 #include <cstddef>
@@ -35,7 +36,8 @@ struct StoredProgramState {
 void require_valid_state_file(const std::string& name);
 
 // Maps the program's file of the checkpoint in `folder`, if it has one. The checksum is not
-// verified. Throws Error if the file is missing, is not a regular file, or has another size.
+// verified. Throws Error if the file is missing, is not a regular file, or differs in size from the
+// manifest.
 std::optional<StoredProgramState> map_program_state(const std::string& folder,
                                                     const Manifest& manifest);
 
@@ -45,13 +47,14 @@ class ProgramStateFile {
   ProgramStateFile(std::string path, const FileStore& store)
       : path_(std::move(path)), store_(store) {}
 
-  // Returns once all parts have passed through the background's bounded pool of buffers, so a large
-  // state is never held twice. The background thread shares the ownership of `file`.
+  // Returns once all parts have passed through the bounded pool of buffers of `background`, the
+  // thread that writes checkpoints, so a large state is never held twice. The background thread
+  // shares the ownership of `file`.
   static void send(const std::shared_ptr<ProgramStateFile>& file,
                    std::span<const std::span<const std::byte>> parts, Background& background);
 
-  // Post this to the background after send(): syncs the file and renames it to `path`. Throws
-  // Error with the first failure.
+  // Run this on the background thread after send(). It syncs the file, renames it to `path`, and
+  // returns its entry for the manifest. Throws Error with the first failure.
   StoredFile finish();
 
  private:

@@ -18,8 +18,9 @@ class RowMatch {
 
   // The identity mapping.
   RowMatch() = default;
-  // `names` are the names of the saved rows. If it is empty, rows are matched by their position
-  // within their kind (a range of rows, such as the users or the items).
+  // `saved` lists the saved table's *kinds*, which are ranges of rows such as the users or the
+  // items, and `now` describes the job's table. `names` are the names of the saved rows. If there
+  // are none, rows are matched by their position within their kind.
   RowMatch(std::span<const RowKind> saved, const Dictionary& names, const JobTable& now);
 
   // The row's number in the saved table, or kNew.

@@ -26,7 +26,8 @@ namespace hemiola {
 // Receives consecutive chunks of data.
 using Sink = Background::Sink;
 
-// A hash of a replica's values, without the optimiser's state, that a double represents exactly.
+// A hash of a replica's values, without the optimiser's state. It is an integer that a double
+// represents exactly.
 double hash_of_values(float* replica, const ReplicaLayout& layout);
 
 // The tensors of a file. REQUIRES: no worker trains from the constructor until feed() has returned.
@@ -45,7 +46,7 @@ class ShardContent {
       : ShardContent(tables.model_spec(table), tables.owned_partitions(table)) {}
 
   // The replicas of this node's workers, and the averaging scheme's state, whose fields `keep`
-  // visits:
+  // visits. W stands for a worker's number, and TABLE for a table's name:
   //
   //   worker.W.TABLE    f32 [rows, row length]  the optimiser's state is at the end of a row
   //   mean.TABLE        f32 [rows, columns]     on node 0: the mean of all replicas
@@ -70,13 +71,14 @@ class ShardContent {
 
   uint64_t bytes() const;
 
-  // For a table: the number of rows, and a checksum of their keys that a double represents exactly.
-  // If the checksums of all nodes add up to key_sum_of_all(), then almost certainly every row of a
-  // dense table is on exactly one node.
+  // For a table: the number of rows, and a checksum of their keys (an integer that a double
+  // represents exactly). If the checksums of all nodes add up to key_sum_of_all(), then almost
+  // certainly every row of a dense table is on exactly one node.
   uint32_t rows() const { return rows_; }
   double key_sum() const;
   static double key_sum_of_all(uint32_t rows);
 
+  // Passes the bytes of all tensors to `sink`.
   void feed(const Sink& sink) const;
 
  private:
@@ -91,13 +93,14 @@ class ShardContent {
   std::vector<Feed> feeds_;
   TextPairs metadata_;
   uint32_t rows_ = 0;
-  std::shared_ptr<const std::vector<PartitionView>> partitions_;  // null for replicas and copies
+  std::shared_ptr<const std::vector<PartitionView>>
+      partitions_;  // null for replicas or if detached
 };
 
 // Returns the content of this node's shard of each table, or an empty list in all workers but the
-// node's first. It waits until no partition is in transit between two nodes, as partitions are
-// under the scheme `rotate`, and returns nothing if that never happens. All workers of the job call
-// it, and `sum` adds over them.
+// node's first. Under the scheme `rotate` partitions move between nodes, so it waits until none is
+// in transit, and returns nullopt if that never happens. All workers of the job call it, and `sum`
+// adds over them.
 using WorkerSum = std::function<std::vector<double>(std::vector<double>)>;
 std::optional<std::vector<ShardContent>> tables_at_rest(const TableSet& tables, WorkerPort& port,
                                                         const WorkerSum& sum);

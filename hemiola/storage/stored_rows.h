@@ -1,5 +1,5 @@
-// Reads the rows of a saved table, whichever shard (the file of one node) they are in, in bounded
-// memory.
+// Reads the rows of a saved parameter table, whichever shard (the file of one node) they are in, in
+// bounded memory.
 //
 // The files are memory-mapped, and their pages are given back after every few megabytes. A dense
 // table, whose keys are 0 to n - 1, is read by key (key_runs.h). A sparse table, whose keys are any
@@ -24,7 +24,8 @@ namespace hemiola {
 // it as `row` has room for. Not thread-safe.
 class StoredRows {
  public:
-  // REQUIRES: the files are verified. Throws Error if they contradict the manifest.
+  // REQUIRES: the files are verified. Throws Error if they contradict `table`, their description in
+  // the saved model.
   StoredRows(const std::string& folder, const StoredTable& table);
 
   // REQUIRES: the table is dense.
@@ -48,15 +49,15 @@ class StoredRows {
   };
 
   OpenShard open(const std::string& path, const Shard& shard) const;
-  bool find_runs();
+  bool find_runs();  // fills runs_; false if the keys do not form runs
   void index_each_key();
   Key key_at(Position position) const;
   void copy_from(Position position, std::span<float> row) const;
-  void count_read(size_t bytes) const;
+  void count_read(size_t bytes) const;  // gives the pages back when enough has been read
 
   StoredTable table_;
   std::vector<OpenShard> shards_;
-  KeyRuns runs_;
+  KeyRuns runs_;  // finds a key's position from runs of evenly spaced keys
   // By key, and only if the keys do not form evenly spaced runs. Small tables and the files of
   // earlier versions, whose rows moved between nodes, may need it.
   std::vector<Position> positions_;

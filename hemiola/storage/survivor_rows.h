@@ -2,7 +2,7 @@
 // which nodes are in the job) is unreachable, the survivors cannot agree on a new membership and
 // must stop. To keep their progress, each survivor writes its copies of partitions (groups of
 // parameter rows) to a file, and the first survivor merges the files into an ordinary checkpoint of
-// tables. Both steps stream the rows, so they need little memory.
+// the tables (parameter matrices). Both steps stream the rows, so they need little memory.
 #pragma once
 
 #include <atomic>
@@ -30,9 +30,9 @@ void write_survivor_rows(const std::string& path, std::span<const SurvivorTable>
                          const std::atomic<bool>& cancelled);
 
 // Merges the newest copy of each partition in these files into the next checkpoint in `folder`, and
-// returns its path. The files and the sequence number of `manifest` are filled in here. Throws
-// Error if no file has some partition, or if the folder already has a checkpoint of a later pass
-// over the data.
+// returns its path. `manifest` describes the checkpoint; this function fills in its list of files
+// and its sequence number. Throws Error if a partition is missing from all files, or if the folder
+// already has a checkpoint of a later pass over the data.
 std::string merge_survivor_rows(const std::string& folder, const std::vector<std::string>& files,
                                 Manifest manifest, const JobData& data);
 

@@ -1,8 +1,9 @@
 // The requests that a worker's Client (client.h) posts to the TableStateMachine, which runs the
 // parameter server's protocol in the node's event loop. A worker's *clock* counts its steps.
 //
-// The state machine empties the lists of changes in a call when it has dealt with them. If the
-// membership changes first, the Client leaves what remains in the TableSet, so no update is lost.
+// The state machine empties the lists of changes in a call when it has dealt with them. If the set
+// of nodes changes first, the Client leaves what remains in the TableSet, the node's lasting state
+// of all tables, so no update is lost.
 #pragma once
 
 #include <vector>
@@ -14,6 +15,7 @@
 
 namespace hemiola::table {
 
+// A Call is a worker's request to the event loop. Fields marked "out" are its results.
 struct TableCall : Call {
   enum class Operation : uint8_t { fetch, push, intend, tick, barrier, secure, release, expire };
   explicit TableCall(Operation o) : Call(StateMachineId::table), operation(o) {}
@@ -44,7 +46,7 @@ struct FetchCall : TableCall {
   // Out, for each of `keys`: the row, and its slot in the cache, which is pinned for the worker.
   std::vector<float*> rows;
   std::vector<uint32_t> slots;
-  size_t fetched = 0;  // of a rotated table: how many partitions were not here
+  size_t fetched = 0;  // if partitions move between nodes: how many were not here
   size_t missing = 0;  // the state machine's count of what the call still waits for
 };
 
@@ -52,7 +54,7 @@ struct FetchCall : TableCall {
 struct RemoteUpdates {
   std::vector<Key> keys;
   std::vector<float> values;
-  OptimizerStep step;
+  OptimizerStep step;  // the learning rate
 };
 
 // What a push has for one table.
@@ -102,7 +104,8 @@ struct RowUses {
 //
 // tick:    The worker is at `clock` from now on. Done when the slowest worker is near enough.
 // barrier: Done when all workers have called it. `clock` is then the one at which all continue.
-// secure:  Sets `safe_point` (Client::secure). With `wait`, done when the changes are backed up.
+// secure:  Sets `safe_point` to a number that stands for the changes so far, by which the worker
+//          can later tell that they are backed up. With `wait`, done only when they are.
 // release: Nothing more. Done at once.
 struct FlushCall : TableCall {
   FlushCall() : TableCall(Operation::tick) {}

@@ -3,7 +3,8 @@
 // The rows of a table are spread over the nodes, and a worker should not wait for the network at
 // every access. A Client therefore works on the node's memory, which holds the rows that the node
 // owns and cached copies of others. It calls the node's TableStateMachine only for rows that are
-// missing or too stale (options/staleness.h), and to pass on its updates.
+// missing or too stale (options/staleness.h), and to pass on its updates. A *key* is the id of a
+// row, and tick() ends a training step.
 //
 //   client.prefetch(table, keys);       // optional
 //   client.pull(table, keys, values);   // or rows(), to work in place
@@ -11,8 +12,8 @@
 //   client.tick();
 //
 // Thread safety: a Client belongs to one worker, in one generation (the time between two changes of
-// the membership). Calls may block. They throw JobEnded when the generation is over, and Error for
-// an invalid key or length.
+// the set of nodes). Calls may block. They throw JobEnded when the generation is over, and Error
+// for an invalid key or length.
 #pragma once
 
 #include <memory>
@@ -39,6 +40,7 @@ struct ReadTime;
 
 class Client final : public SampledRows {
  public:
+  // `tables` is this node's memory of all tables, and `port` the worker's interface to its node.
   Client(TableSet& tables, WorkerPort& port);
   // Waits for calls in flight. If the generation has ended, it leaves the updates that the state
   // machine has not seen in the TableSet.
@@ -77,8 +79,8 @@ class Client final : public SampledRows {
   void pull(std::span<const Read> reads, table::ReadKind kind);
   void push(std::span<const Update> pushes);
 
-  // For a caller that removes repetitions before a pull: prefetch() and push() share its results.
-  // They are valid until the next call of either.
+  // An object that removes repeated keys, for use before a pull. prefetch() and push() use the same
+  // object and can reuse its result, which is valid until the next call of either.
   table::DistinctKeys& distinct_keys(TableId table);
 
   // Pointers to the rows themselves, which are valid until the next tick(), barrier() or secure().
@@ -87,11 +89,11 @@ class Client final : public SampledRows {
   // latches() while you change it.
   void rows(TableId table, std::span<const Key> keys, Access how, std::span<float*> out);
   float* row(TableId table, Key key, Access how = Access::write);
-  // Ends the validity of these pointers without a tick, so that their copies can be evicted.
+  // Ends the validity of these pointers without a tick, so that the cached rows can be evicted.
   void release_rows();
   Latches& latches(TableId table);
-  // The table as one array, if it is dense, has no optimizer, and has always been on this node
-  // alone.
+  // The table as one array, if it is dense (its keys are 0 to n - 1), has no optimizer, and has
+  // always been on this node alone.
   std::optional<Parameters::Direct> direct(TableId table) const;
 
   // A hint that this worker will use the rows while its clock is in [first, last). It returns at
@@ -115,15 +117,16 @@ class Client final : public SampledRows {
 
   // Reseeds the samplers for a pass over the data; see table/sampling/sampler_set.h.
   void begin_pass(uint32_t pass) { samplers_.begin_pass(pass); }
-  // Announces draws from a sampler of the job (TableSet::sampling) for clocks in [first, last);
-  // sample() returns them. See table/options/sampling.h.
+  // Announces that this worker will draw n random keys, such as negative samples, from a sampler
+  // (TableSet::sampling) while its clock is in [first, last). sample() returns the keys. See
+  // table/options/sampling.h.
   struct Samples {
     uint32_t ticket = 0;
   };
   Samples prepare_sample(uint32_t sampler, uint32_t n, Clock first, Clock last);
   void sample(Samples samples, std::span<Key> keys);
 
-  // Ends the worker's clock. Returns when it may start the next one.
+  // Ends the worker's current step. Returns when it may start the next one.
   void tick();
   // Returns when all workers of the job have called it; reads then see every update from before.
   void barrier();

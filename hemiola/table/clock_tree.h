@@ -5,11 +5,12 @@
 // slowest worker that is not waiting at a barrier.
 //
 // - With up to kFanOut nodes, every node sends its mark to every other. A mark arrives after the
-//   node's earlier pushes, so a node's own rows contain all updates below the smallest mark that it
-//   has.
-// - With more nodes that would cost too many messages. The minimum then goes up a tree, and the
-//   result comes down again. A mark no longer follows the pushes, so the caller must report a
-//   worker's clock only when its pushes have arrived (needs_receipts()).
+//   node's earlier pushes (messages with updates). The rows that a node owns therefore contain all
+//   updates of the clocks below the smallest mark that it has received.
+// - With more nodes that would cost too many messages. The nodes then form a tree: each sends its
+//   parent the minimum of its subtree, and the root sends the overall minimum back down. A mark no
+//   longer travels behind the pushes, so the caller must report a worker's clock only when its
+//   pushes have arrived (needs_receipts()).
 //
 // Invariants: between two barriers marks only grow, and nodes are at most one barrier apart.
 #pragma once
@@ -31,7 +32,8 @@ class ClockTree {
   // A worker of this node has begun `clock`, or has come to a barrier during it.
   void worker_at(WorkerId worker, Clock clock);
   void worker_at_barrier(WorkerId worker, Clock clock);
-  // Handles a `mark` or `progress` message (messages.h). Returns false if it is malformed.
+  // Handles a message with a node's mark, or with the overall minimum (`progress` in messages.h).
+  // Returns false if it is malformed.
   bool take(const ReceivedSection& section);
   // Acts on the calls above: tells other nodes, and passes the barrier if all workers are there.
   void update();
@@ -55,15 +57,15 @@ class ClockTree {
   void advance(const ClockMark& job);
 
   const Place place_;
-  Frames& frames_;
+  Frames& frames_;  // the message streams to the other nodes
   const bool only_barriers_;
   const bool is_tree_;
   std::vector<Clock> workers_;  // of this node; kClockNever: at the barrier
   Clock last_;                  // the highest clock at which one of them has come to the barrier
   std::vector<Input> inputs_;   // all other nodes, or the children in the tree
   ClockMark announced_;
-  ClockMark job_;  // its clock is never kClockNever
-  bool has_news_ = false;
+  ClockMark job_;          // its clock is never kClockNever
+  bool has_news_ = false;  // update() has something to act on
 };
 
 }  // namespace hemiola::table

@@ -1,5 +1,5 @@
-// What all parts of a node's TableStateMachine (state_machine.h), which runs the protocol of the
-// distributed tables, share while it handles an event.
+// A node's TableStateMachine (state_machine.h) runs the protocol of the distributed tables of
+// parameters. This is the state that its components share while it handles an event.
 #pragma once
 
 #include <optional>
@@ -16,7 +16,7 @@ struct Context {
       : tables(table_set), place(table_set.place()), frames(place) {}
 
   // Requests a timer event at this time or earlier. The request is forgotten after the next event,
-  // so a part repeats it whenever it is polled.
+  // so a component repeats it whenever it is polled.
   void wake_at(Instant when) { wake = std::min(wake.value_or(when), when); }
 
   TableSet& tables;
@@ -29,6 +29,7 @@ struct Context {
   Instant now;
   // Collects the effects of the current event, such as messages to send and completed calls.
   Outbox* out = nullptr;
+  // The earliest time that was passed to wake_at().
   std::optional<Instant> wake;
 };
 

@@ -1,9 +1,10 @@
-// Packs the tables' messages into frames, and delivers them reliably and in order.
+// Packs the messages of the distributed parameter tables into frames, and delivers them reliably
+// and in order.
 //
-// One event often produces several messages for a node, such as pushes to two tables, a pull and a
-// report of how many steps this node's workers have completed. They become sections of one frame,
-// which is sent when the event has been handled. Frames travel in a stream (core/streams.h), so no
-// other part deals with broken connections. A node may also send to itself.
+// One event often produces several messages for a node, such as updates to two tables, a request
+// for rows, and a report of how many steps this node's workers have completed. They become sections
+// of one frame, which is sent when the event has been handled. Frames travel in a stream
+// (core/streams.h), so no other part deals with broken connections. A node may also send to itself.
 #pragma once
 
 #include <deque>
@@ -33,8 +34,8 @@ class Frames {
   // `place` gives this node's rank and the number of nodes.
   explicit Frames(const Place& place);
 
-  // Frames that are completed until flush() go into `out`, the list of messages that the event loop
-  // sends after the current event.
+  // `out` is the list of messages that the event loop sends after the current event. Frames go into
+  // it from now until flush().
   void begin_event(Outbox& out) { out_ = &out; }
   // Starts a section, that is, one message. Write its body, a multiple of 4 bytes, before the next
   // call for that node.
@@ -67,6 +68,7 @@ class Frames {
 
   static void close_section(Draft& draft);
   void send(NodeId to);
+  // Appends the frame's sections to received_.
   bool split(NodeId from, const Bytes& frame);
 
   const NodeId self_;

@@ -1,12 +1,15 @@
-// The messages of the distributed tables. Each is a section of a frame (frames.h), and is handled
-// exactly once, in the order in which it was sent to that node.
+// The messages of the distributed tables. Several messages travel together in a frame (frames.h).
+// Each is a *section* of it, and is handled exactly once, in the order in which it was sent to that
+// node.
 //
 // A "list" is a count followed by the elements. "Keys" and "records" fill the rest of the section.
 // A record is a key followed by a row or an update (store/row_format.h).
 //
 // A worker's *clock* counts its steps, and a copy of a row is *complete* through a clock if it has
-// all updates of earlier clocks. A push is *safe* once the backups contain it. A *generation* is
-// the time between two changes of the membership. CopyMode below defines subscriptions and leases.
+// all updates of earlier clocks. A *pull* asks for rows and a *push* updates them. A push is *safe*
+// once the backups contain it. A *partition* is a group of rows with one owner, the node that
+// stores them. A *generation* is the time between two changes of the membership (the set of nodes).
+// CopyMode below defines subscriptions and leases.
 #pragma once
 
 #include <cstdint>
@@ -17,7 +20,8 @@
 namespace hemiola::table {
 
 enum class Section : uint16_t {
-  // Clocks (clock_tree.h)
+  // Finding the slowest worker's clock. In large jobs the nodes combine their clocks along a tree
+  // (clock_tree.h).
   mark,      // ClockMark: the clock of the sender, or of its subtree
   progress,  // ClockMark, from a parent in the tree: the clock of the whole job
 
@@ -46,7 +50,7 @@ enum class Section : uint16_t {
   partition_copy,     // PartitionHead, floats: for one worker to read
   partition_arrived,  // PartitionHead, to the previous owner and the node that routes requests
   partition_backup,   // PartitionHead, floats
-  partition_safe,     // PartitionHead, to all: two neighbours have this version
+  partition_safe,     // PartitionHead, to all: this version is now on two nodes
 
   // A round trip to the node that has the sender's backups (safe_points.h)
   ping,  // nothing; answered by `pong`
@@ -57,7 +61,7 @@ enum class Section : uint16_t {
   handover,     // a snapshot of a partition that changes its owner
   handed_over,  // nothing: the sender has sent all its `handover` sections
   resent,       // the number of the sender's last push: it has resent all that were not safe
-  replicated,   // nothing, to the leader: the sender's partitions have all their copies
+  replicated,   // nothing, to the coordinating node: the sender's partitions have their backups
 };
 
 struct ClockMark {
@@ -77,15 +81,17 @@ enum class CopyMode : uint32_t {
 };
 
 struct PullHead {
-  uint32_t request = 0;  // not 0
-  uint32_t cache = 0;    // which of the sender's caches; `bsp strict` has one for each worker
+  uint32_t request = 0;  // identifies the pull; never 0
+  // Which of the sender's caches. The bitwise reproducible scheme `bsp strict` has one for each
+  // worker.
+  uint32_t cache = 0;
   CopyMode mode{};
   Clock needed;  // the answer waits until the rows have all updates of earlier clocks
 };
 
 struct RowsHead {
-  uint64_t applied = 0;  // the receiver's last push that these rows contain
-  uint32_t request = 0;  // not 0: these are all rows of that pull, without their keys
+  uint64_t applied = 0;  // the number of the receiver's last push that these rows contain
+  uint32_t request = 0;  // if not 0, these are all rows of that pull, without their keys
   uint32_t cache = 0;
   CopyMode mode{};
   Clock complete;  // the rows contain all updates of earlier clocks
@@ -94,8 +100,8 @@ struct RowsHead {
 struct PushHead {
   uint64_t number = 0;  // counts the sender's pushes to this table, through all generations
   UpdateKind kind{};
-  uint32_t resent = 0;  // 1: after a change of the membership; partitions may contain it already
-  Clock clock;          // `bsp strict` applies pushes in the order of these two
+  uint32_t resent = 0;  // 1: sent again after a membership change, so it may be a duplicate
+  Clock clock;          // `bsp strict` applies pushes in the order of (clock, worker)
   WorkerId worker;
   OptimizerStep step;
 };
@@ -119,7 +125,7 @@ struct PartitionHead {
 
 // Begins an inventory, a node's list of the partitions of which it has copies.
 struct InventoryHead {
-  uint64_t identity = 0;
+  uint64_t identity = 0;       // identifies the sending process; never 0
   uint64_t newest_source = 0;  // the sender's newest checkpoint (RowSource::newest())
 };
 
@@ -128,15 +134,15 @@ struct CopyRecord {
   uint32_t partition = 0;
   uint32_t rows = 0;
   uint64_t version = 0;
-  uint64_t base_version = 0;  // these two as in CopyState
-  uint64_t is_primary = 0;
+  uint64_t base_version = 0;  // a copy of at least this version can be updated incrementally
+  uint64_t is_primary = 0;    // 1: its last changes were made on this node
 };
 
 // What a node knows of a rotated partition.
 struct RotatedRecord {
   uint64_t has_copy = 0;
   uint64_t version = 0;
-  uint64_t safe_version = 0;
+  uint64_t safe_version = 0;  // the latest that is known to be on two nodes
   uint64_t given_to = 0;  // without backups: the identity of the node that got it from the sender
 };
 

@@ -1,7 +1,9 @@
-// Everything that one node has of one table. Workers and the event loop share it, and it outlives
-// changes of the membership, each of which begins a new *generation*. A table either has a `store`
-// of the rows that this node owns, with caches of other nodes' rows and a log of sent updates, or
-// it is `rotated`: its partitions move as a whole between the nodes (rotation/rotation.h).
+// Everything that one node has of one table, which is a matrix of parameters whose rows are divided
+// into *partitions* and spread over the nodes. Workers and the event loop share it. It outlives
+// changes of the set of nodes, each of which begins a new *generation*. A table either has a
+// `store` of the rows that this node owns, with caches of other nodes' rows and a log of sent
+// updates, or it is `rotated`: its partitions move as a whole between the nodes
+// (rotation/rotation.h).
 #pragma once
 
 #include <atomic>
@@ -25,8 +27,8 @@ struct NodeTable {
   // `cache_rows` is the capacity of each of its caches.
   NodeTable(TableId table_id, const TableOptions& table_options, size_t cache_rows);
 
-  // A cached copy needs a base, its value before the local changes, unless they change only by
-  // pushes that are sent at once.
+  // A cached copy needs a base, its value before the local changes, unless copies change only
+  // through explicit pushes of updates, which are sent at once.
   static bool copies_have_bases(const TableOptions& options) {
     return RowFormat(options).adds() || options.placement.moves();
   }
@@ -58,8 +60,8 @@ struct NodeTable {
   std::vector<NodeId> homes;   // by partition: its preferred owner (recovery/layout.h)
   std::vector<NodeId> owners;  // by partition; not for rotated tables
   std::vector<std::unique_ptr<RowCache>> caches;
-  std::unique_ptr<Latches> latches;
-  bool is_local = false;  // all rows are permanently here, so workers need no state machine
+  std::unique_ptr<Latches> latches;  // spin locks for the rows
+  bool is_local = false;  // all rows are permanently here, so workers bypass the event loop
   // How often a row or a rotated partition has moved to this node in this generation.
   std::atomic<uint64_t> relocations{0};
 
@@ -72,7 +74,8 @@ struct NodeTable {
   } unreported;
 };
 
-// Fills a partition that has its initial values. Returns how many of its rows the source had.
+// Overwrites the initial values of a partition with the rows of table `model_table` in `source`,
+// such as a checkpoint. Returns how many of its rows the source had.
 uint64_t load_partition(Partition& partition, uint32_t number, const TableSpec& spec,
                         TableId model_table, RowSource& source);
 // A rotated partition with its initial values.

@@ -11,7 +11,7 @@
 
 namespace hemiola::table {
 
-// A view of records in a message or in the log of sent pushes.
+// A view of records in a message or in the log of sent updates.
 class Records {
  public:
   // nullopt unless `bytes` are whole records with valid keys. `row_bytes` may be 0.
@@ -46,7 +46,8 @@ inline void put_keys(Writer& writer, const RowFormat& format, std::span<const Ke
   for (const Key key : keys) to = format.put_key(key, to);
 }
 
-// Collects keys for several nodes, and sends each its list in one message.
+// Collects keys for several nodes, and sends each its list in one message. `frames` holds the
+// outgoing messages, and `kind` is their type.
 class KeyLists {
  public:
   void add(NodeId to, Key key) { lists_[to].push_back(key); }

@@ -65,13 +65,17 @@ class RowService final : public TableService {
   };
 
   CacheParts& cache_of(WorkerId worker) { return *caches_[table_.cache_of(worker)]; }
+  // These two handle the messages to and from the owner of a row.
   bool take_as_owner(const ReceivedSection& section);
   bool take_from_owner(const ReceivedSection& section);
+  // Records that `author` has changed rows of this node, so that backups and copies get updated.
   void note_changes(std::span<const OwnedRow> rows, NodeId author);
+  // After the set of nodes has changed: sends logged updates again, to the rows' present owners.
   void resend_log();
-  // The caller of these holds the cache's lock.
-  // Begins and ends the worker's announced uses of rows (cache/intents.h) that are due at `clock`.
+  // The caller of the next three holds the cache's lock. This one begins and ends the worker's
+  // announced uses of rows (cache/intents.h) that are due at `clock`, the worker's step number.
   void act_on_intents(WorkerId worker, Clock clock);
+  // Prefetches rows whose announced use begins.
   void want(CacheParts& parts, std::span<const Key> keys, CopyMode mode, Clock needed,
             int64_t clocks);
   void stop_wanting(CacheParts& parts, std::span<const Key> keys);
@@ -90,10 +94,10 @@ class RowService final : public TableService {
   bool started_ = false;
   bool is_balanced_ = true;
   bool repairs_before_start_ = false;  // workers wait until all backups are complete
-  uint32_t nodes_resending_ = 0;
-  uint64_t reported_sweep_ = 0;
+  uint32_t nodes_resending_ = 0;       // nodes whose resend_log() has not completely arrived
+  uint64_t reported_sweep_ = 0;        // the number of the last completed round of backups
   Clock last_barrier_;
-  uint64_t last_push_of_complete_clocks_ = 0;  // only under `bsp strict`
+  uint64_t last_push_of_complete_clocks_ = 0;  // only in the reproducible mode, `bsp strict`
 };
 
 }  // namespace hemiola::table

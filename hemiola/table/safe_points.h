@@ -2,10 +2,10 @@
 //
 // A worker may report a block (a part of the training data) as done only when its updates cannot be
 // lost any more. The worker therefore asks for a numbered *point* that follows all its changes so
-// far. A *commit* makes all earlier points *safe*, that is, durable: every table sends what it
-// holds back, and the commit ends when all of that, and the changes of this node's own rows, have
-// reached the backups. Commits can be expensive, so there is a minimum time between them unless a
-// worker is waiting.
+// far. A *commit* makes all earlier points *safe*, that is, durable: every table of parameters
+// sends the updates that it has buffered. The commit ends when these updates and the changes of
+// this node's own rows have reached the backups. Commits can be expensive, so there is a minimum
+// time between them unless a worker is waiting.
 #pragma once
 
 #include <deque>
@@ -37,12 +37,14 @@ class SafePoints {
  private:
   struct Commit {
     uint64_t point = 0;
+    // The number of pings that must have been answered before the commit ends.
     uint64_t pings = 0;
     std::vector<TableService::Commit> of_tables;
   };
 
   Context& context_;
   const std::span<const std::unique_ptr<TableService>> services_;
+  // The latest point, and the latest for which a worker waits.
   uint64_t last_ = 0;
   uint64_t waited_for_ = 0;
   uint64_t begun_ = 0;  // the last point that a commit covers

@@ -1,5 +1,6 @@
-// The state machine that runs the protocol of the distributed tables on one node, for one
-// generation (the time between two changes of the membership).
+// The state machine that runs the protocol of the distributed tables on one node. A table is a
+// matrix of parameters, whose rows are divided into partitions that different nodes own. One object
+// serves one generation, the time between two changes of the membership (the job's set of nodes).
 //
 // It only connects the parts, which docs/protocols/tables.md describes together:
 //
@@ -30,8 +31,9 @@ class TableStateMachine : public StateMachine {
   // Handles one event, and appends its effects, such as messages to send, to `out`.
   void on(Event& event, Instant now, Outbox& out) override;
 
-  // Moves all updates that are not in the backups yet into the TableSet, for the next generation.
-  // REQUIRES: the workers' Clients are destroyed. This object gets no more events.
+  // Moves all updates that are not in the backups yet into the TableSet, which holds this node's
+  // data, for the next generation. REQUIRES: the workers' Clients are destroyed. This object gets
+  // no more events.
   void end_generation();
 
   // What this node has recovered, once it has reported StateReady.
@@ -41,8 +43,8 @@ class TableStateMachine : public StateMachine {
 
   // What the protocol holds besides rows. It must not grow with time.
   struct Bookkeeping {
-    size_t log_bytes = 0;            // pushes that may have to be sent again
-    size_t directory_entries = 0;    // owned rows that other nodes have subscribed to
+    size_t log_bytes = 0;            // updates that may have to be sent again
+    size_t directory_entries = 0;    // owned rows whose copies on other nodes are kept fresh
     size_t retained_partitions = 0;  // backups of moving partitions (rotation/rotation.h)
   };
   Bookkeeping bookkeeping() const;

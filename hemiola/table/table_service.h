@@ -1,9 +1,10 @@
-// The protocol of one table on one node, as the TableStateMachine sees it. RowService
-// (row_service.h) implements it for tables whose rows are cached one by one, and Rotation
-// (rotation/rotation.h) for tables whose partitions move as a whole.
+// The protocol of one parameter table on one node, as the TableStateMachine, which runs all tables,
+// sees it. RowService (row_service.h) implements it for tables whose rows are cached one by one,
+// and Rotation (rotation/rotation.h) for tables whose partitions (groups of rows) move as a whole.
 //
-// A *generation* is the time between two changes of the membership. It starts with a recovery, in
-// which the nodes exchange *inventories*: lists of the partitions of which they have copies.
+// A *generation* is the time between two changes of the job's set of nodes. It starts with a
+// recovery, in which the nodes exchange *inventories*: lists of the partitions of which they have
+// copies.
 #pragma once
 
 #include <span>
@@ -29,9 +30,10 @@ class TableService {
   // Decides from the inventories of all nodes, by rank, who owns what. Returns false if one is
   // malformed.
   virtual bool plan(std::span<const Bytes> inventories) = 0;
-  // Does a limited part of the planned work. Returns true when all of it is done.
+  // Does a limited part of the work of bringing partitions to their planned owners, and returns
+  // true when all of it is done. `lost_rows` supplies rows of which no node has a copy.
   virtual bool hand_over(LostRows& lost_rows) = 0;
-  // All nodes have their partitions.
+  // Called when all nodes have their partitions.
   virtual void start() = 0;
   virtual bool is_ready_for_workers() const = 0;
   // The partitions that this node owns have all the copies that they should have, and no others.
@@ -48,7 +50,9 @@ class TableService {
   // This node's rows now contain all updates of clocks (training steps) below `complete`.
   virtual void advance(Clock complete, bool at_barrier) = 0;
 
-  // The calls of workers (calls.h). A fetch may complete when its `missing` has become 0.
+  // The calls of workers (calls.h). They read rows, update rows, announce rows that will be used
+  // soon, and pass on changes made in place. A fetch may complete when FetchCall::missing has
+  // become 0.
   virtual void fetch(FetchCall& call) = 0;
   virtual void push(const TableCall& call, TablePush& part) = 0;
   virtual void intend(const TableCall& call, std::vector<Intent>& intents) = 0;
@@ -63,14 +67,16 @@ class TableService {
   virtual uint64_t flushed() const = 0;
   virtual bool is_delivered(uint64_t flushed) const = 0;
 
-  // A commit brings all flushed updates into the backups (safe_points.h).
+  // A commit brings all flushed updates into the backups, the copies on other nodes
+  // (safe_points.h).
   struct Commit {
     uint64_t flushed = 0;
-    uint64_t round = 0;
+    uint64_t round = 0;  // the round of backups that must complete
   };
-  virtual Commit begin_commit(bool hurry) = 0;
+  virtual Commit begin_commit(bool hurry) = 0;  // `hurry`: a worker is waiting for it
   virtual bool is_committed(const Commit& commit) const = 0;
-  // Some updates reach the backups only by a commit, so commits are needed even if nobody asks.
+  // Whether some updates reach the backups only by a commit. Commits are then needed even if nobody
+  // asks.
   virtual bool holds_back_updates() const = 0;
   virtual Duration time_between_commits() const = 0;
 

@@ -2,8 +2,8 @@
 // event loop share.
 //
 // A TableSet lives as long as the node, through all generations (the times between two changes of
-// the membership). Workers use it through a Client each (client.h). In every generation a new
-// TableStateMachine (state_machine.h) runs the protocol on it.
+// the membership, which is the set of nodes). Workers use it through a Client each (client.h). In
+// every generation a new TableStateMachine (state_machine.h) runs the protocol on it.
 //
 //   TableSet tables(setup, place, roster);       // when the job begins
 //   TableStateMachine first(tables);
@@ -63,7 +63,7 @@ class TableSet {
 
   const Place& place() const { return place_; }
   const Roster& roster() const { return roster_; }
-  // The generation begins with a recovery (recovery/recovery.h).
+  // Whether the generation begins with a recovery (recovery/recovery.h).
   bool recovers() const { return recovers_; }
   // Distinguishes this process from all others that the job has had.
   uint64_t identity() const { return identity_; }
@@ -131,15 +131,17 @@ class TableSet {
 
   // The event loop publishes the following for the workers.
 
-  // The clock of the slowest worker. This node's rows contain all updates of earlier clocks.
+  // The clock (count of steps) of the slowest worker. This node's rows contain all updates of
+  // earlier clocks.
   std::atomic<int32_t> slowest{0};
-  // Some partitions have copies on other nodes, so Client::secure() has something to wait for.
+  // Whether some partitions have copies on other nodes. Only then does Client::secure(), which
+  // makes a worker's updates survive the failure of its node, have something to wait for.
   std::atomic<bool> has_backups{false};
   // All changes before the Client::secure() that returned this number are in the backups.
   std::atomic<uint64_t> safe_point{0};
 
-  // The runtime sets this on all nodes when the job is about to end for lack of memory. New copies
-  // of the partitions of large tables are then no longer filled.
+  // The runtime sets this on all nodes when the job is about to end for lack of memory. The
+  // partitions of large tables are then no longer copied to further nodes.
   std::atomic<bool> pause_copying{false};
 
   // Rows that this node has recovered since workers last ran. If a generation ends before they
@@ -148,6 +150,7 @@ class TableSet {
 
  private:
   void prepare_generation();
+  // The tables of this set that hold a table of the model.
   std::span<const std::unique_ptr<table::NodeTable>> parts_of(TableId model_table) const;
   void check(const Sampling::Source& source) const;
 

@@ -1,8 +1,10 @@
-// Handles the calls of a node's workers (calls.h), and completes each when the worker may continue.
+// Handles the calls (requests) of a node's workers to the parameter tables (calls.h), and completes
+// each when the worker may continue.
 //
-// It also tells the ClockTree how far the workers are. A worker's clock, the number of steps that
-// it has completed, is reported only when the tables have delivered the updates of these steps,
-// because other nodes conclude from the clock that they have these updates.
+// It also tells the ClockTree, which finds the job's slowest worker, how far the workers are. A
+// worker's clock, the number of steps that it has completed, is reported only when the tables have
+// delivered the updates of these steps, because other nodes conclude from the clock that they have
+// these updates.
 #pragma once
 
 #include <deque>
@@ -18,6 +20,8 @@ namespace hemiola::table {
 
 class WorkerCalls {
  public:
+  // `context` holds what the parts of the tables' protocol share, and `services` run that protocol,
+  // one for each table. `safe_points` tracks when a worker's updates have reached the backups.
   WorkerCalls(Context& context, std::span<const std::unique_ptr<TableService>> services,
               ClockTree& clocks, SafePoints& safe_points)
       : context_(context), services_(services), clocks_(clocks), safe_points_(safe_points) {}
@@ -34,11 +38,12 @@ class WorkerCalls {
     Instant since;
     Instant next_warning;
   };
+  // A worker's clock that has not been reported yet.
   struct UncountedClock {
     WorkerId worker;
     Clock clock;
     bool at_barrier = false;
-    std::vector<uint64_t> flushed;  // by table
+    std::vector<uint64_t> flushed;  // by table: stands for the updates that must be delivered first
   };
 
   void flush(FlushCall& call);

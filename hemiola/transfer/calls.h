@@ -19,7 +19,7 @@ struct FileRequest {
     create,  // start a new file
     write,   // append `bytes`; `offset` is the size so far
     commit,  // the file is complete
-    gone     // local only: discard the uncommitted files of a departed node
+    gone     // never sent: tells the server thread to discard a departed node's uncommitted files
   };
   What what{};
   std::string name;
@@ -68,7 +68,7 @@ struct AskFile : FileCall {
 // Waits for a request from any node. Every request except `gone` must be answered with AnswerFile.
 struct NextFileRequest : FileCall {
   NextFileRequest() : FileCall(Op::next) {}
-  NodeId from;  // results
+  NodeId from;  // this and the following fields are results
   uint64_t id = 0;
   FileRequest request;
 };

@@ -5,7 +5,8 @@
 //   FileServer(run_call, files_in("/data")).serve();              // in a thread of node 0
 //   FileTransfer(run_call, NodeId{0}).fetch("a.bin", "/tmp/a");  // in a thread of another node
 //
-// All methods block, so call them from background threads (Node::call), never from the event loop.
+// `run_call` is a CallRunner (see below). All methods block, so call them from background threads,
+// never from the thread that handles the node's messages (its event loop).
 #pragma once
 
 #include <functional>
@@ -20,7 +21,8 @@
 
 namespace hemiola {
 
-// Posts a call to the node's event loop and waits for its completion, like Node::call.
+// Hands a request (a Call) to the node's event loop and waits until it is complete. Node::call is
+// such a function.
 using CallRunner = std::function<void(Call&)>;
 
 inline constexpr uint32_t kFileChunk = 1 << 20;
@@ -28,7 +30,8 @@ inline constexpr uint32_t kFileChunk = 1 << 20;
 // Thread safety: each object is for one thread, but several objects may be used concurrently.
 class FileTransfer {
  public:
-  // `server`: the node that serves, or kAnyNode.
+  // `server` is the node that runs the FileServer, or kAnyNode for any connected node. `store` is
+  // the local file system, which tests replace.
   FileTransfer(CallRunner run_call, NodeId server, const FileStore& store = disk())
       : run_call_(std::move(run_call)), server_(server), store_(store) {}
 
@@ -38,7 +41,9 @@ class FileTransfer {
   void send(const std::string& path, const std::string& name) const;
   // Returns the content of a file of at most kFileChunk bytes.
   std::string read(const std::string& name) const;
-  // Reads up to kFileChunk bytes from `offset` on. See AskFile for `patient`.
+  // Reads up to kFileChunk bytes from `offset` on. Unless `patient` is set, it fails instead of
+  // waiting when the connection breaks, or when no answer comes for a few seconds while the set of
+  // nodes changes.
   FileAnswer read_chunk(const std::string& name, uint64_t offset, bool patient) const;
 
  private:
@@ -72,9 +77,9 @@ class FileServer {
   FileAnswer answer(NodeId from, const FileRequest& request);
 
  private:
-  using Key = std::pair<NodeId, std::string>;
+  using Key = std::pair<NodeId, std::string>;  // the uploading node and the file's name
   struct Upload {
-    std::unique_ptr<Publisher> file;
+    std::unique_ptr<Publisher> file;  // written under a temporary name until commit()
     uint64_t size = 0;
   };
 
@@ -86,7 +91,7 @@ class FileServer {
   const FilePlaces sent_;
   const FileStore& store_;
   std::map<Key, Upload> uploads_;
-  std::set<Key> committed_;
+  std::set<Key> committed_;  // finished uploads, so that a repeated commit does nothing
 };
 
 }  // namespace hemiola

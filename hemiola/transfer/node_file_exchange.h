@@ -23,16 +23,19 @@ namespace hemiola {
 
 class NodeFileExchange final : public FileExchange {
  public:
+  // `run_call` posts a request (a Call) to the node's event loop and waits for its completion.
   // `max_nodes` bounds the ranks of the job. Set `may_join_late` if the job may be running already,
   // in which case this node is at first connected to only one peer, whose rank it does not know.
   NodeFileExchange(CallRunner run_call, NodeId self, uint32_t max_nodes, bool may_join_late);
 
+  // Starts serving files to other nodes. `locator` maps the name of a file to its local path.
   void offer(Locator locator) override;
+  // These download a file: to `path`, or into memory.
   void fetch(const std::string& name, const std::string& path) override;
   std::string read(const std::string& name) override;
 
-  // Maps the name in another node's request to a local path. The node's FileServer uses this as its
-  // FilePlaces (file_transfer.h).
+  // Maps the name in another node's request to a local path. The node's FileServer
+  // (file_transfer.h) calls this.
   std::string locate(const std::string& requested);
 
   // Call this after the job has ended and before the node is destroyed. It waits for calls that are

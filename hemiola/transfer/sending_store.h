@@ -23,7 +23,8 @@ namespace hemiola {
 
 class SendingStore final : public FileStore {
  public:
-  // `instance` is the number that identifies this process.
+  // `run_call` posts a request to the node's event loop and waits for it. `instance` is the number
+  // that identifies this process.
   SendingStore(CallRunner run_call, NodeId self, uint64_t instance)
       : run_call_(std::move(run_call)), self_{.node = self, .instance = instance} {}
   // Removes the marker file, and the folders that uploads have left empty.
@@ -46,14 +47,14 @@ class SendingStore final : public FileStore {
   bool is_remote() const override;
 
  private:
-  std::string marker_of(const Member& member) const;
+  std::string marker_of(const Member& member) const;  // the path of its marker file
 
   const CallRunner run_call_;
   const Member self_;
   mutable std::mutex mutex_;
   Member leader_ = self_;
   std::map<std::string, std::string> folders_;  // local path by the prefix of transferred names
-  mutable std::set<std::string> emptied_;
+  mutable std::set<std::string> emptied_;       // folders from which uploads have removed files
 };
 
 }  // namespace hemiola

@@ -45,7 +45,7 @@ class FileStateMachine : public StateMachine {
   std::deque<NextFileRequest*> servers_;             // threads that wait for a request
   std::set<NodeId> clients_;                         // nodes that have asked for something
   std::set<NodeId> links_;                           // nodes to which there is a connection
-  Membership membership_;                            // empty until the first one is known
+  Membership membership_;                            // the job's nodes; empty until they are known
   bool membership_changing_ = false;                 // a membership change is in progress
 };
 

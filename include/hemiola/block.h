@@ -36,9 +36,9 @@ struct Totals {
   double operator[](size_t which) const { return which < sums.size() ? sums[which] : 0; }
 };
 
-// The rows of one partition of a table (TableShape::partitions), in the engine's own memory.
-// rows[i] is the row with the key i * (number of partitions) + (number of this partition). The
-// pointers are valid until the next Run::step().
+// The rows of one partition of a table (a parameter matrix, divided as TableShape::partitions
+// says), in the engine's own memory. rows[i] is the row with the key i * (number of partitions) +
+// (number of this partition). The pointers are valid until the next Run::step().
 class PartitionRows {
  public:
   float* operator[](size_t i) const { return base_ ? base_ + i * stride_ : scattered_[i]; }
@@ -61,7 +61,8 @@ class Block {
 
   // Gives pointers to the rows of any table, and prefetches and samples rows.
   Parameters& parameters() const { return parameters_; }
-  // For a plan from Run::grid(): this block's partition of one of the two tables, for writing.
+  // For a plan from Run::grid(), in which each block uses one partition of each of two tables: this
+  // block's partition of `table`, for writing.
   PartitionRows partition(const Table& table) const;
 
   // Reports how many examples the block had, if that differs from the plan.

@@ -37,7 +37,7 @@ struct Simulation {
     double at = 0;
   };
 
-  double ns_per_example = 100;  // the computing time that Run::step() charges
+  double ns_per_example = 100;  // the computing time that Run::step() adds to the virtual clock
   double latency = 50e-6;
   double jitter = 10e-6;
   double bytes_per_second = 1.25e9;   // of each node, in each direction
@@ -67,13 +67,16 @@ struct Frontend {
 };
 
 struct Config {
-  std::string name = {};    // of the job; the default is the name of the program
-  int nodes = 1;            // in simulate(); a real job has as many as its launcher starts
-  int workers = 1;          // threads in each node; join() allows only one
+  std::string name = {};  // of the job; the default is the name of the program
+  int nodes = 1;          // in simulate(); a real job has as many as its launcher starts
+  int workers = 1;        // threads in each node; join() allows only one
+  // How the workers synchronise. Under "shared" the threads of one process share the model. Under
+  // "ssp(3)" (stale synchronous parallel) a worker may be 3 steps ahead of the slowest.
   std::string scheme = {};  // the default is "shared" on one node and "ssp(3)" on more
-  uint64_t seed = 1;        // of initial values and of the order of blocks
+  uint64_t seed = 1;        // of initial values and of the order of the blocks of data
   // "key=value" for any setting of job.*, sync.*, cluster.* and checkpoint.* that `hemiola options
-  // --all` lists. They override the fields above, and the settings of `hemiola run` override them.
+  // --all` lists. They override the fields above, and are in turn overridden by settings on the
+  // command line of `hemiola run`.
   std::vector<std::string> settings = {};
 
   // The run's folder, which gets summary.json, metrics.jsonl, checkpoints/ and model/. The default

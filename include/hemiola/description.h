@@ -1,7 +1,7 @@
-// What a program may tell the engine about its model and data. All of it is optional. It makes
-// saved models self-describing, lets the engine notice changed data, and tunes the synchronisation
-// scheme "merge", under which each node trains its own replica of the model and the nodes merge
-// their changes several times per epoch.
+// What a user's training program may tell Hemiola's engine about its model and data. All of it is
+// optional. It makes saved models self-describing, lets the engine notice changed data, and tunes
+// the synchronisation scheme "merge", under which each node trains its own replica of the model and
+// the nodes merge their changes several times per epoch.
 #pragma once
 
 #include <cstdint>
@@ -31,7 +31,7 @@ struct Description {
   // model.
   std::string kind = "user program";
   std::map<std::string, std::string> settings = {};  // in addition to those of the job
-  std::map<std::string, double> facts = {};          // needed to use the model, such as a mean
+  std::map<std::string, double> facts = {};          // numbers that predictions need, e.g. a mean
   // Produces known.txt, a file of the program's own format that is saved with the model, such as
   // the items that each user has seen. It calls `write` with one part of the text after the other.
   std::function<void(const std::function<void(std::string_view)>& write)> known = {};

@@ -2,8 +2,8 @@
 // [sync], [cluster] and [checkpoint]. They say nothing about a model or its data.
 //
 // Users write settings as text and leave most of them out. EngineSettings checks what was written,
-// chooses the rest, and refuses combinations that contradict each other. A program without settings
-// of its own needs one call:
+// chooses the rest, and refuses combinations that contradict each other. A training program without
+// settings of its own needs one call:
 //
 //   const auto settings = EngineSettings::parse({{"cluster.nodes", "4", "main.cc"},
 //                                                {"sync.scheme", "ssp(2)", "main.cc"}});
@@ -58,8 +58,10 @@ class EngineSettings {
   ~EngineSettings();
 
   // Returns the complete settings for a user's program. If a key occurs twice, the later entry
-  // wins. The default scheme is "shared" for one node and "ssp(3)" for more, and updates to tables
-  // are exact unless the scheme is "rotate". Unknown keys and settings without effect are refused.
+  // wins. The default scheme is "shared" for one node. For more it is "ssp(3)": stale synchronous
+  // parallel, with rows that are at most 3 steps stale. Threads do not overwrite each other's
+  // updates to tables, unless the scheme is "rotate". Unknown keys and settings without effect are
+  // refused.
   static EngineSettings parse(const std::vector<NamedSetting>& written);
 
   // The four steps for an application with settings of its own, in this order.
@@ -80,7 +82,7 @@ class EngineSettings {
   uint32_t max_nodes() const;  // at any time, including nodes that join later
   bool survives() const;       // the job continues when it loses nodes
   // Whether etcd or a shared folder stores the membership (the current set of nodes) instead of the
-  // launcher.
+  // launcher, the process that starts the nodes.
   bool has_external_store() const;
 
   // The following functions describe the scheme. REQUIRES: complete() has been called.
@@ -88,10 +90,10 @@ class EngineSettings {
   bool shares_memory() const;        // "shared": one node, whose workers update the same rows
   bool averages() const;             // the scheme combines whole replicas instead of rows
   bool merges() const;               // "merge": one replica per node, whose changes are merged
-  bool has_outer_optimizer() const;  // "outer(H)"
+  bool has_outer_optimizer() const;  // "outer(H)": DiLoCo with H local steps
   bool rotates() const;              // partitions of rows move to the node that works on them
   bool strict() const;               // two runs give the same result bit by bit
-  // The memory that each node needs for its replicas of a model; 0 under schemes with tables.
+  // The memory that each node needs for its replicas of a model; 0 unless averages().
   uint64_t replica_bytes(uint64_t model_bytes) const;
 
   // The functions below cover the application's settings as well as the engine's.
@@ -99,11 +101,12 @@ class EngineSettings {
   std::string text(std::string_view key) const;
   // Whether the user has written this setting.
   bool has_named(std::string_view key) const;
-  // Whether the text of a setting in the manifest of a checkpoint or saved model (`stored`) means
+  // Whether the text of a setting in the metadata of a checkpoint or saved model (`stored`) means
   // the same as its text in this job (`now`). Earlier versions stored "auto" for defaults, and
   // numbers with more digits.
   bool same_value(std::string_view key, const std::string& stored, const std::string& now) const;
-  // What the user has written, under the current names. It is enough to rebuild these settings.
+  // What the user has written, with old names of settings replaced by the current ones. It is
+  // enough to rebuild these settings.
   const std::vector<NamedSetting>& named() const;
   // The key and text of every setting, including defaults.
   const std::vector<std::pair<std::string, std::string>>& values() const;

@@ -2,8 +2,8 @@
 //
 // A person needs to know what is wrong, where, and what would be right. A program needs to know
 // whether to try again, and must not break when a message is reworded. An Error therefore has a
-// sentence for people and a code for programs. When a worker fails a job, its code reaches all
-// nodes.
+// sentence for people and a code for programs. When a worker's Error ends a job, its code reaches
+// all nodes.
 //
 //   try {
 //     train();

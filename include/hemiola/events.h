@@ -10,9 +10,9 @@
 //     if (const auto* failed = std::get_if<RunFailed>(&event)) retry_if(failed->code);
 //   });
 //
-// Each process has its own stream. Events about the whole job (epochs, membership, the result) come
-// from the leader, the process that coordinates the job at that moment. docs/reference/events.md
-// has the JSON form.
+// Each process has its own stream. Events about the whole job (epochs, changes of the nodes, the
+// end of the run) come from the leader, the process that coordinates the job at that moment.
+// docs/reference/events.md has the JSON form.
 #pragma once
 
 #include <atomic>
@@ -110,8 +110,9 @@ struct CheckpointSaved {
   std::string folder;  // of this one checkpoint
 };
 
-// A signal has ended the process of a node, for example because it has crashed. Hemiola's own
-// launcher emits this event, so it appears only in the events file.
+// A signal has ended the process of a node, for example because it has crashed. Hemiola's
+// supervisor, the separate process that starts the nodes, emits this event, so it appears only in
+// Output::events_file.
 struct NodeKilled {
   uint32_t node = 0;
   int signal = 0;  // its number
@@ -137,7 +138,7 @@ struct TrialFinished {
 
 // The run has ended without a failure, and its results are written.
 struct RunFinished {
-  std::string folder;        // which holds summary.json; empty if the user does not know it
+  std::string folder;        // the run's folder, with summary.json; may be empty
   bool ended_early = false;  // it was asked to stop before it had done all its work
   uint32_t epochs = 0;       // complete ones
   uint64_t samples = 0;

@@ -18,9 +18,9 @@
 //     }
 //   }
 //
-// What a micro-batch contributes must depend only on the model and on the micro-batch's numbers,
-// because it may be computed more than once, and by any worker. Exactly one of these computations
-// counts.
+// What a micro-batch contributes must depend only on the model and on the numbers of its epoch,
+// step and micro-batch, because it may be computed more than once, and by any worker. Exactly one
+// of these computations counts.
 //
 // A process that joins a running job, or resumes from a checkpoint, catches up as run.h describes,
 // and steps() jumps to the job's current step. The process may first have to run the end of the
@@ -57,12 +57,13 @@ struct SummedTensor {
 
 enum class SumPrecision : uint8_t {
   fixed64,  // 64-bit integers: the result has the same bits for any order of the micro-batches
-  float32,  // takes two thirds of the bytes and of the memory, but the last bits depend on timing
+  float32,  // needs two thirds of the traffic and memory, but the last bits depend on timing
 };
 
 // The state that all workers keep equal by applying the same updates: the model, its optimizer, and
-// whatever else the steps change. The functions are called on the program's thread, from within
-// micro_batches() or a collective operation (see run.h), and must not use the Run.
+// whatever else the steps change. The functions are called on the thread that runs the training
+// loop, from within micro_batches() or a collective operation (see run.h), and must not use the
+// Run.
 struct ExactModel {
   std::vector<SummedTensor> tensors;
 
@@ -113,9 +114,10 @@ class ExactSteps {
  public:
   explicit ExactSteps(runtime::StepLoops& loops) : loops_(&loops) {}
 
-  // The numbers 0 to count - 1, or from the job's current step on. It may be used inside or outside
-  // of Run::epochs(), and its body may call collective operations. All workers may leave it
-  // together with `break`. Between two steps the job may write a checkpoint, or stop on request.
+  // Loops over the steps 0 to count - 1. A process that is catching up starts at the job's current
+  // step. It may be used inside or outside of Run::epochs(), and its body may call collective
+  // operations. All workers may leave it together with `break`. Between two steps the job may write
+  // a checkpoint, or stop on request.
   Loop<uint64_t> steps(uint64_t count);
   // This worker's share of the micro-batches 0 to count - 1 of the current step, which may be none.
   // The body must call contribute(), and must not leave the loop. When the loop ends, the step is

@@ -1,7 +1,7 @@
 // The nodes of a job do not always share a file system, so the training data may exist on only some
 // of them. A FileExchange lets a node offer files by name and fetch the files that its peers offer.
-// It uses the job's own connections, so only nodes that know the job's shared secret, which
-// authenticates connections, are served.
+// It uses the job's own connections, so it serves only nodes that have authenticated themselves
+// with the job's shared secret.
 //
 //   if (has_data) {
 //     files.offer([](const std::string& name) -> std::string {

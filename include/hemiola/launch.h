@@ -30,17 +30,17 @@ struct Config;
 // ---- Supervising a job
 
 struct LaunchOptions {
-  // The program and arguments of every node. Empty means {program, "node"}, which trains a built-in
-  // model. Every other command is treated as a user program: it has its own exit codes, and it may
-  // keep running after the job has ended.
+  // The program and arguments of every node. Empty means the `hemiola` executable (`program` below)
+  // with the argument "node", which trains a built-in model. Every other command is treated as a
+  // user program: it has its own exit codes, and it may keep running after the job has ended.
   std::vector<std::string> command;
   // Nodes are assigned to these machines round-robin. Empty: all nodes run on this machine.
   std::vector<std::string> hosts;
   // Runs a command on another host. It is split at spaces.
   std::string ssh = "ssh -o BatchMode=yes";
   // The `hemiola` executable, which serves the membership store (the service that records which
-  // nodes currently belong to the job) and wraps the command on other hosts. It must exist under
-  // this path on every host.
+  // nodes currently belong to the job) and runs the command on other hosts (run_remote_wrapper()).
+  // It must exist under this path on every host.
   std::string program;
 };
 

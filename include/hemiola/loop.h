@@ -1,5 +1,6 @@
-// The type of the loops that Run offers, such as epochs() and blocks(). Each iteration asks the job
-// what this worker is to do next, so the values are not known in advance.
+// The type of the loops that Run, a worker's handle on its training job (run.h), offers, such as
+// epochs() and blocks(). Each iteration asks the job what this worker is to do next, so the values
+// are not known in advance.
 #pragma once
 
 #include <functional>

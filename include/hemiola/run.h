@@ -1,10 +1,11 @@
-// Run: one worker's handle on a distributed training job. Everything that a program does with
-// Hemiola goes through it, and the built-in models use nothing else.
+// Run: one worker's handle on a distributed training job. Everything that your training program
+// does with Hemiola goes through it, and the built-in models use nothing else.
 //
 // A job consists of nodes (processes), each with one or more workers (training threads). The model
 // is kept in tables of rows that all workers share, and the data are cut into blocks that are
-// assigned to workers on demand. The scheme says how workers synchronise. All workers run the same
-// program. They may differ in speed, fail, and join at any time:
+// assigned to workers on demand. The *scheme* says how workers synchronise; "ssp(3)" below is stale
+// synchronous parallel with a bound of 3 steps. All workers run the same program. They may differ
+// in speed, fail, and join at any time:
 //
 //   Run run = hemiola::join({.scheme = "ssp(3)"});
 //   Table items = run.table("items", {.rows = 1000, .dim = 64, .init = normal(0.1)});
@@ -34,7 +35,7 @@
 // job has already completed return their recorded results at once. Pushes that the program makes on
 // its way to such an operation are ignored, because the tables contain them already. Other
 // variables are not restored, so everything that must outlive an iteration belongs in a table, a
-// replica or state().
+// replica() or state().
 //
 // Thread safety: a Run belongs to one thread. Calls throw Error when the job has ended.
 #pragma once
@@ -74,7 +75,7 @@ class Worker;
 struct Result {
   double seconds = 0;  // of training
   uint32_t nodes_lost = 0, nodes_joined = 0;
-  std::string folder = {};  // the run's folder
+  std::string folder = {};  // where the run has written its model and metrics
   // False in a replacement process that came too late: the others had finished the job without it.
   bool took_part = true;
 };
@@ -94,7 +95,7 @@ class Run {
   Table table(TableSpec spec, TableDetails details = {});
   // Registers `values` as this worker's copy of a dense model. The program computes in it, and
   // step() averages it with the other workers' copies when the scheme says so. It must start equal
-  // in all workers, and must stay where it is until finish().
+  // in all workers, and its memory must stay valid until finish().
   void replica(const std::string& name, std::span<float> values);
   // Declares a model that is trained in exact steps: synchronous steps whose result does not depend
   // on the number of workers or on failures (exact_steps.h). Such a program has no tables and no
@@ -142,7 +143,7 @@ class Run {
   void push(const std::vector<TableUpdates>& parts);
   void prefetch(const std::vector<TableKeys>& parts, uint32_t steps = 1);
 
-  // Loops from which a process can continue.
+  // Loops in which a replacement or resumed process can continue at the current iteration.
 
   // The numbers 0 to count - 1, or from the job's current epoch on. The end of an epoch is a
   // collective operation: it reports the epoch, and writes a checkpoint if one is due. All workers
@@ -164,10 +165,10 @@ class Run {
   // This worker's share of the examples 0 to count - 1, in blocks of `size`. Faster workers get
   // more blocks. The loop ends when all blocks are done; it must not be left earlier.
   Loop<Examples> blocks(size_t count, size_t size);
-  // Calls `body` for this worker's share of the plan's blocks, with zero-copy access to the rows. A
-  // change of the membership aborts `body` with an exception, which it must let pass. Every block
-  // whose updates could still be lost in a node's failure is then repeated, possibly by another
-  // worker.
+  // Calls `body` for this worker's share of the blocks that `plan` lists, with zero-copy access to
+  // the rows. A change of the membership aborts `body` with an exception, which it must let pass.
+  // Every block whose updates could still be lost in a node's failure is then repeated, possibly by
+  // another worker.
   //
   // To save time, an evaluate() or an end of the epoch that directly follows this call does not
   // synchronise the tables again. If the program pushes or steps in between, it must therefore call
@@ -222,7 +223,7 @@ class Run {
   // model, so calling it after each improvement keeps the best. If the disk fails, training
   // continues, and finish() saves the final model instead.
   void save();
-  // Waits for all workers, checks that the model is finite, and saves it with the summary.
+  // Waits for all workers, checks that the model is finite, and saves it with summary.json.
   Result finish();
   // Ends this worker's part in the job with a failure, and tells the other nodes what `error` says.
   // An Error fails the whole job. After any other exception only this node leaves, if the others
@@ -273,9 +274,9 @@ Run join(const Config& config = {});
 // has returned.
 struct Preparation {
   std::string resumed_from;             // the folder of the checkpoint; empty: none, or not known
-  std::shared_ptr<FileExchange> files;  // copies files between nodes; null for one node
+  std::shared_ptr<FileExchange> files;  // copies files between nodes; null in a one-node job
   std::shared_ptr<EventStream> events;
-  bool first_node = true;       // node 0 at the start of the job
+  bool first_node = true;       // whether this is node 0 at the start of the job
   bool on_one_machine = false;  // the job has several nodes, and all of them run on this machine
   uint64_t memory_bytes = 0;    // that this node may use
 };
@@ -286,9 +287,9 @@ struct Program {
   // the job ends meanwhile nobody waits for it, so it must own everything that it uses.
   std::function<void(const Preparation&)> prepare;
   std::function<void(Run&)> work;
-  // Optional: is called after `prepare`, and may return settings with another section [sync], for
-  // example because the model has turned out to be too large for replicas. Nodes that end up with
-  // different schemes refuse to train together.
+  // Optional: is called after `prepare`, and may return settings with a different section [sync],
+  // for example because the model has turned out to be too large for replicas. Nodes that end up
+  // with different schemes refuse to train together.
   std::function<std::optional<EngineSettings>()> revise_settings = {};
 };
 
@@ -304,7 +305,7 @@ struct Program {
 Result run(const Config& config, const std::function<void(Run&)>& work);
 Result run(const Config& config, const Program& program);
 
-// The same with all nodes in this process, on simulated computers and in virtual time. Equal
+// Like run(), but with all nodes in this process, on simulated computers and in virtual time. Equal
 // configurations give equal runs. Only one worker runs at a time. What run() says about a `work`
 // that does not call finish() applies here too.
 Result simulate(const Config& config, const std::function<void(Run&)>& work);

@@ -1,7 +1,7 @@
 // Tables: the shared parameters of a job, as rows of floats that every worker can read and add to.
 //
 // Where a row is stored, and how old a value that a worker reads may be, is decided by the job's
-// synchronisation scheme (Config::scheme). A program is the same under all of them:
+// synchronisation scheme (Config::scheme). Your training code is the same under all schemes:
 //
 //   Table items = run.table("items", {.rows = 1000, .dim = 64, .init = normal(0.1)});
 //   Pulled rows = items.pull(keys);    // copies of the rows
@@ -48,8 +48,9 @@ Init normal(double deviation);
 // All rows, one after the other. Every worker must give the same values.
 Init values(std::vector<float> row_after_row);
 
-// Sparse tables and tables with an optimizer need a scheme that shares single rows, as the default
-// ones do, and not one that averages replicas of the model. They cannot have partitions.
+// Sparse tables and tables with an optimizer need a scheme of the parameter-server kind, as the
+// default ones are, and not one that averages each worker's own copy (replica) of the model. They
+// cannot have partitions.
 struct TableShape {
   // The keys are 0 to rows - 1. With 0 the table is sparse, and any 64-bit number is a key.
   uint64_t rows = 0;
@@ -64,8 +65,8 @@ struct TableShape {
   // them.
   uint64_t state_dim = 0;
   // The number of partitions, for training data that are cut into a grid of blocks (Run::grid), or
-  // 0 if there is no grid. Row r has the index r / partitions in the partition with the number r %
-  // partitions. Under the scheme "rotate" whole partitions move between nodes.
+  // 0 if there is no grid. Row r is in partition `r % partitions`, at index `r / partitions`. Under
+  // the scheme "rotate" whole partitions move between nodes.
   uint32_t partitions = 0;
   // Makes every push count exactly once, as tables of counts need. When a node fails in the middle
   // of a block (a unit of work), some of its pushes may have arrived, and the block is repeated. An
@@ -158,13 +159,14 @@ class Table {
   // collective operation (see run.h) at the latest. Exact tables and tables with an optimizer do
   // not allow this.
   Edited edit(const Keys& keys) const;
-  // A hint that this worker will pull these rows after so many steps. Returns at once.
+  // A hint that this worker will pull these rows in `steps` steps from now. Returns at once.
   void prefetch(const Keys& keys, uint32_t steps = 1) const;
   // Copies of all rows of a dense table, one after the other. For a sparse table see
   // Run::owned_keys().
   std::vector<float> values() const;
 
-  // The table's number in calls of Parameters. Tables are numbered in the order of declaration.
+  // The table's number in calls of Parameters, the interface of the zero-copy level. Tables are
+  // numbered in the order of declaration.
   TableId id() const { return id_; }
 
  private:

@@ -1,9 +1,10 @@
 // Settings as the user wrote them, before they are checked.
 //
 // The same key may be written in several places, such as a job file and the command line, and it
-// may have an old name. WrittenSettings reduces such a list to the last entry for each key, under
-// the current names, and copies the values into the declared settings (core/text/settings.h). Each
-// entry remembers where it was written, so that an error can point there.
+// may be the old name of a renamed setting. WrittenSettings reduces such a list to the last entry
+// for each key, under the current names, and copies the values into the declared settings
+// (core/text/settings.h). Each entry remembers where it was written, so that an error can point
+// there.
 #pragma once
 
 #include <span>
@@ -19,10 +20,11 @@ namespace hemiola {
 struct WrittenSetting {
   std::string key;
   Written value;
-  bool typed = false;    // true: from a job file; false: text that the setting still has to parse
+  // Whether the value has a type, as in a job file. Otherwise it is text that is not parsed yet.
+  bool typed = false;
   std::string where;     // "job.toml:12", "the command line"
   std::string folder;    // where relative paths begin; empty: the working directory
-  bool guessed = false;  // the program has chosen the value, not the user
+  bool guessed = false;  // the value was chosen automatically, not by the user
   std::string notice;    // tells the user that the entry had an old name; empty if it had not
 
   // Replaces an old key or value by the current one, and sets `notice` if it did.
@@ -39,8 +41,8 @@ class WrittenSettings {
   // The entry for `key`, or nullptr.
   const WrittenSetting* find(std::string_view key) const;
 
-  // Sets the entries that `settings` has and returns them; the others are skipped. Throws Error for
-  // a value that its setting does not allow.
+  // Assigns each entry whose key is declared in `settings`, and returns those entries. The rest are
+  // skipped. Throws Error for a value that its setting does not allow.
   std::vector<NamedSetting> apply(Settings& settings) const;
 
  private:

@@ -53,7 +53,8 @@ class PythonBuffer {
   Py_buffer view_;
 };
 
-// A contiguous array whose type the package has checked. It must be writable unless T is const.
+// A contiguous array whose type the Python package has checked. It must be writable unless T is
+// const.
 template <class T>
 class PythonArray : private PythonBuffer {
  public:
@@ -70,7 +71,8 @@ class PythonArray : private PythonBuffer {
   }
 };
 
-// The engine's objects. Arrays that view its memory share in owning them.
+// The engine's objects. NumPy arrays that view the engine's memory share the ownership of this
+// struct.
 struct JoinedRun {
   explicit JoinedRun(const Config& config) : run(join(config)) {}
 
@@ -168,6 +170,7 @@ class PythonWorker {
     PythonWorker& worker_;
   };
 
+  // Runs a callback with the GIL, and keeps any Python exception for raise_callback_failure().
   template <class Callback>
   auto call_back(const Callback& callback);
   // The engine copies and destroys its callbacks without the GIL, so they hold only a handle.
@@ -176,12 +179,14 @@ class PythonWorker {
   void leave_all_loops();
 
   std::list<nb::object> kept_;
-  std::list<PythonBuffer> saved_parts_;  // until the call that has asked for them ends
+  std::list<PythonBuffer> saved_parts_;  // the buffers from `save`, until the current call ends
   std::shared_ptr<JoinedRun> joined_;    // null after close()
   std::optional<ExactSteps> exact_;
   uint64_t loops_opened_ = 0;
 
+  // The process that has joined the job. A forked child must not close the run.
   const pid_t process_;
+  // The number of nested calls in progress.
   int depth_ = 0;
   std::thread::id caller_;               // if depth_ > 0
   bool is_leaving_loop_ = false;         // in a destructor, so callbacks must not throw

@@ -1,4 +1,5 @@
-// An oracle for rounds between neighbours in a simulated job. Each worker records with whom it
+// A test oracle for decentralised averaging, in which the workers of a simulated job average their
+// models with their neighbours in a graph, round by round. Each worker records with whom it
 // averaged in each round, and the oracle repeats the computation in double precision.
 #pragma once
 
@@ -16,25 +17,29 @@ using Vectors = std::vector<std::vector<double>>;  // by worker
 
 class RoundsWatch {
  public:
-  // Watches the whole trial. Must outlive it.
+  // Watches the whole trial (one simulated job), and must outlive it.
   explicit RoundsWatch(Trial& trial);
 
-  // Called after every event.
+  // Called after every event of the simulator, such as the delivery of a message.
   std::function<void(const std::vector<const NeighbourRounds*>&)> on_event;
 
+  // The records, by round and then by worker.
   const std::map<uint32_t, std::map<uint32_t, MixRecord>>& rounds() const { return rounds_; }
+  // How often the worker has taken part in rounds.
   const NeighbourRounds::Participation& part(uint32_t worker) const { return parts_[worker]; }
   const Graph& graph() const { return graph_; }
   const Graph& tree() const { return tree_; }
 
-  // The first round of each finished cycle, then that of the next one.
+  // A *cycle* is a sequence of rounds that uses every edge of tree(), a spanning tree of graph().
+  // Returns the rounds at which cycles begin. The last of these cycles is not finished.
   std::vector<uint32_t> cycles() const;
-  // The edges that were used, by both ends' records. Fails the test if the two disagree.
+  // The edges used in a round. Fails the test if the records at an edge's two ends disagree.
   std::vector<Edge> used(uint32_t round) const;
-  // One round of mixing, by the records.
+  // Returns `values` after averaging them as the records of this round say.
   Vectors mixed(const Vectors& values, uint32_t round) const;
 
  private:
+  // Collects new records from the nodes' averaging schemes.
   void look(const std::vector<const Strategy*>& strategies);
 
   const uint32_t workers_per_node_;

@@ -1,5 +1,5 @@
-// A simulated job whose workers average replicas. It has no model: the test defines what a worker
-// does in a step, and checks the results that are returned.
+// A simulated job whose workers average their replicas, which here are plain vectors. Nothing is
+// trained: the test defines what a worker does in a step, and checks the results that are returned.
 #pragma once
 
 #include <cstdint>
@@ -21,10 +21,10 @@ struct Trial {
   uint32_t nodes = 4;
   uint32_t workers_per_node = 1;
   AverageOptions options;
-  std::vector<TableSpec> tables;  // of `floats` numbers without padding; empty: one table
-  uint32_t floats = 33;
-  uint32_t passes = 1;
-  uint32_t steps = 20;  // of each worker, per pass
+  std::vector<TableSpec> tables;  // together `floats` numbers, unpadded; empty: one table
+  uint32_t floats = 33;           // the length of a replica
+  uint32_t passes = 1;            // like epochs
+  uint32_t steps = 20;            // of each worker, per pass
 
   // Changes the worker's replica in a step of the run. Empty: nothing changes.
   std::function<void(WorkerId, uint32_t step, std::span<float>)> change;
@@ -39,7 +39,7 @@ struct Trial {
   Instant deadline{seconds(1000).ns};
   // Called after each event of a node. May change the messages that it sends, from sends[first] on.
   std::function<void(std::vector<Outbox::Send>&, size_t first)> meddle;
-  // Called after each event, with the strategies of all nodes.
+  // Called after each event, with each node's Strategy, which implements the averaging scheme.
   std::function<void(const std::vector<const Strategy*>&)> after_event;
 
   uint32_t workers() const { return nodes * workers_per_node; }
@@ -47,15 +47,17 @@ struct Trial {
 
 struct Result {
   sim::Outcome outcome;
-  std::vector<std::vector<float>> values;       // by worker, at the end, divided by their mass
-  std::vector<std::vector<float>> means;        // by pass, from MeanCall on node 0
+  // By worker: the final replica, divided by its weight under the scheme pushsum.
+  std::vector<std::vector<float>> values;
+  std::vector<std::vector<float>> means;        // by pass: the mean replica, as node 0 saw it
   std::vector<double> distances;                // by pass: mean of |replica - mean|^2
   std::vector<std::vector<Instant>> step_ends;  // by worker
   std::vector<DelayHistogram> delays;           // by worker
-  std::map<std::string, uint64_t> reasons;      // of all nodes
+  // How often the scheme gave each reason for a decision, summed over all nodes.
+  std::map<std::string, uint64_t> reasons;
   uint64_t bytes_sent = 0, messages = 0;
 
-  // The mean of one number over all workers.
+  // The mean of element `at` over all workers' replicas.
   double mean(size_t at) const;
   // The largest difference between any worker's numbers and `wanted`.
   double furthest_from(std::span<const double> wanted) const;

@@ -11,18 +11,20 @@
 
 namespace hemiola::test {
 
-// Trains a built-in model in the simulator, without output or files. Throws Error.
+// Trains a built-in model in the simulator, without output or files. Each example takes
+// `ns_per_example` of simulated time. Throws Error.
 RunFinished simulate_job(const Job& job, double ns_per_example);
 
-// Facts of a graph where each relation leads from an entity to `answers` others in a row, as
-// `e1 TAB r0 TAB e8`: those to learn, and a tenth to ask for.
+// The triples of a knowledge graph, as lines such as `e1 TAB r0 TAB e8`. Each relation leads from
+// each entity to `answers` entities with consecutive numbers. Returns nine tenths of the triples
+// for training, and one tenth for testing.
 std::pair<std::string, std::string> graph(uint32_t entities, uint32_t relations, uint32_t answers);
 
 // Lines of words, each about one of several topics.
 std::string text(uint32_t lines, uint32_t topics);
 
-// Images of 8 x 8 pixels in 10 classes, and their labels, as IDX files. Each class looks like one
-// of three patterns under noise.
+// Images of 8 x 8 pixels in 10 classes, and their labels, as the contents of two IDX files (MNIST's
+// format). Each class has three patterns, and an image is one of them plus noise.
 std::pair<std::string, std::string> images(uint32_t count, uint64_t seed);
 
 }  // namespace hemiola::test

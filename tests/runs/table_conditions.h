@@ -1,5 +1,6 @@
-// The conditions under which the oracles of the public API run a job: the size of the cache, the
-// kind of keys, and the faults of the network. They are those of the sweeps in tests/tables.
+// The conditions under which the tests that check the guarantees of the public API (the *oracles*)
+// run a job: the size of the cache of rows, the kind of keys, and the faults of the network. The
+// randomised tests in tests/tables use the same conditions.
 #pragma once
 
 #include <cstdint>
@@ -12,10 +13,11 @@
 namespace hemiola::test {
 
 struct TableConditions {
-  bool tiny_cache = false;  // it has two rows
+  bool tiny_cache = false;  // the cache holds only two rows
   bool sparse = false;      // the table has scattered 64-bit keys
-  bool faults = false;      // one-way partitions, delays, frozen and slow nodes
-  // Whether the faults include lost connections, each of which begins a new generation.
+  bool faults = false;      // one-way network partitions, delays, frozen and slow nodes
+  // Whether the faults include lost connections, each of which makes the job form its set of nodes
+  // anew.
   bool loses_connections = true;
 
   static TableConditions random(uint64_t seed);
@@ -35,7 +37,7 @@ struct TableConditions {
   // All rows of such a table, one after the other.
   std::vector<float> values(const Table& table, uint32_t rows) const;
 
-  // Runs the program as hemiola::simulate() does, under these conditions. Throws Error.
+  // Runs `work` as hemiola::simulate() does, under these conditions. Throws Error.
   void simulate(Config config, const std::function<void(Run&)>& work) const;
 };
 

@@ -1,6 +1,8 @@
-// A task that counts instead of learning. A row has a cell for each process that ever works on the
-// job; in each step a process adds 1 to its own cell of some rows. So each cell shows how many
-// updates by which process have arrived. They are compared with those made when all workers meet.
+// A training task for fault-injection tests that counts instead of learning. A row has a cell for
+// each process that ever works on the job, and the number of a process is called its *life*. In
+// each step a process adds 1 to its own cell of some rows. So each cell shows how many updates by
+// which process have arrived. Whenever all workers pause together, the cells are compared with a
+// Ledger of the updates that were made.
 #pragma once
 
 #include <cstdint>
@@ -14,7 +16,7 @@
 namespace hemiola::swarm {
 
 constexpr uint32_t kCountedRows = 60;
-constexpr uint32_t kCountedLives = 24;  // later processes do not count
+constexpr uint32_t kCountedLives = 24;  // processes with a higher number add nothing
 
 // Which process has added to which row, and when.
 class Ledger {
@@ -23,13 +25,15 @@ class Ledger {
 
   void added(uint32_t life, Key row, Instant now) { cell(life, row).when.push_back(now); }
 
+  // Whether a process is a member of the job (`here`), has failed (`gone`), or neither.
   enum class Presence : uint8_t {
     here,       // all its updates must be there
     gone,       // its updates before some time must be there
     unheard_of  // any of its updates may be there, but no others
   };
-  // Checks what a worker sees while all are at rest. For a process that is gone: its updates before
-  // `safe` must be there, and later checks must find the same.
+  // Checks the `value` that a worker sees in a cell while nobody trains, and returns what is wrong,
+  // or an empty string. If the process is gone, its updates before the time `safe` must be there,
+  // and later checks must find the same value.
   std::string check(uint32_t life, Key row, float value, Presence presence, Instant safe);
 
   uint64_t checks() const { return checks_; }
@@ -55,7 +59,8 @@ struct CountHooks {
   std::function<bool()> trusts_rows;
 };
 
-// REQUIRES: its arguments outlive it. Without a ledger only its shape may be used.
+// REQUIRES: its arguments outlive it. If `ledger` is null, the task can describe its tables and its
+// work, but must not train.
 std::unique_ptr<Task> count_task(Ledger* ledger, CountHooks hooks);
 
 }  // namespace hemiola::swarm

@@ -1,4 +1,6 @@
-// One job of the swarm and what will happen to it, drawn from a seed.
+// The *swarm* is a test that simulates many random training jobs under random faults. A Trial is
+// one such job with its faults, drawn from a seed. A *counting* trial does not learn: its workers
+// add 1 to cells of rows, so that lost or repeated updates can be detected (swarm_count.h).
 #pragma once
 
 #include <cstdint>
@@ -18,57 +20,68 @@ namespace hemiola::swarm {
 struct Trial {
   uint64_t seed = 1;
   std::string model = "mf";  // or "linear", "counts" (swarm_count.h), "regression"
-  bool copying = false;      // the level of the API; only for "counts", and always for "regression"
+  // Whether the job uses the *copying level* of the API (Table::pull() and push()) instead of
+  // pointers to the rows. The model "regression" requires it, "counts" allows it, and the other
+  // models do not support it.
+  bool copying = false;
   std::string scheme = "bsp";
-  std::string placement = "static";  // for tables
-  std::string topology;              // for averages; empty: depends on the scheme
+  std::string placement = "static";  // how shared rows are cached and moved
+  std::string topology;              // who averages with whom; empty: the scheme's default
   std::string compress = "none";
-  uint32_t copies = 1;
+  uint32_t copies = 1;      // the replication factor: 2 gives each row a backup
   bool tiny_cache = false;  // a node caches only two rows of other nodes
   bool sparse = false;      // at the copying level: the tables are sparse, with 64-bit ids as keys
   uint32_t nodes = 3;
-  uint32_t newcomers = 0;  // nodes that join later, by a restart among the faults
-  uint32_t workers = 1;    // on each node
+  // Further nodes that join later. Each is started by an entry of the kind `restart` in `faults`.
+  uint32_t newcomers = 0;
+  uint32_t workers = 1;  // on each node
   uint32_t epochs = 3;
   // A node is only killed while another one has the job's state.
   std::vector<sim::Fault> faults;
   std::optional<sim::Partition> partition;  // happens in addition to `faults`
   // Number of further faults (kills, freezes, lost links) that happen while the membership changes,
-  // when most is in motion.
+  // when the protocols are most vulnerable.
   uint32_t ambushes = 0;
-  uint32_t kills_in_moves = 0;  // of a counting job: while rows move behind the training
-  // At this time all nodes die within a moment, and return. Later the membership store forgets the
-  // membership of the dead, and the job starts again.
+  // In a counting trial: how many nodes are killed while rows are copied in the background of
+  // training.
+  uint32_t kills_in_moves = 0;
+  // At this time all nodes are killed in quick succession and restarted, so no process has the
+  // job's state. Later the membership store (the service that records the job's nodes) forgets
+  // them, which allows the job to be started again.
   std::optional<Instant> all_die;
-  uint32_t throwing_node = 0;        // its workers throw an exception
-  uint64_t throwing_step = 0;        // in this step; 0: never
-  Duration back_after = seconds(1);  // until a lost node returns, or up to twice this; 0: never
-  Duration patience = seconds(90);   // after the last fault the job must end within this time
-  ClusterSabotage sabotage = ClusterSabotage::none;
+  uint32_t throwing_node = 0;  // its workers throw an exception
+  uint64_t throwing_step = 0;  // in this step; 0: never
+  // A lost node returns after a random delay of one to two times this. With 0 it never returns.
+  Duration back_after = seconds(1);
+  Duration patience = seconds(90);  // after the last fault the job must end within this time
+  ClusterSabotage sabotage = ClusterSabotage::none;  // a deliberate defect, as a negative control
   bool store_accepts_all = false;  // a deliberate defect: the membership store accepts every change
-  bool omits_exact = false;  // a deliberate defect: the exact table is declared as a plain one
-  bool aloud = false;        // prints the nodes' log to standard output
-  bool traced = false;       // prints each event to standard error
+  // A deliberate defect: a table that must apply each push exactly once is declared as a plain one.
+  bool omits_exact = false;
+  bool aloud = false;   // prints the nodes' log to standard output
+  bool traced = false;  // prints each event to standard error
 
   // Removes all faults.
   void be_calm();
-  // Runs a program of the copying level, unless the trial rotates.
+  // Sets `copying` and a suitable model, unless the placement is "rotate", under which whole
+  // partitions of rows travel from node to node.
   void use_copying_level();
-  void rotate();  // has the placement of that name
+  void rotate();  // sets the placement "rotate", and the other fields to suit it
 
-  // Its tables count as large, so their partitions are copied behind the training.
+  // Whether its tables count as large, so that their rows are copied between nodes in the
+  // background while training continues.
   bool large() const { return seed % 2 == 1; }
   bool counts() const { return model == "counts"; }
   bool has_exact_table() const { return copying && counts() && placement == "static"; }
-  bool averages() const;  // its scheme uses replicas, not tables
+  bool averages() const;  // whether workers average their own models and share no tables
 };
 
 // Moves some trials to the copying level, and changes none of their other choices.
 void draw_level(Trial& trial);
-// One in five trials counts.
+// Draws a trial of any kind. For one seed in five it is a counting trial, whose model is "counts".
 Trial random_trial(uint64_t seed);
-// A counting trial with two copies of each row. Nodes die one after the other, each when the job
-// trains again.
+// A counting trial with two copies of each row. Nodes die one after the other, each as soon
+// as the job has recovered from the previous failure.
 Trial counting_trial(uint64_t seed);
 // A counting trial with two copies of each row, whose only fault is a partition of the network.
 Trial partition_trial(uint64_t seed);

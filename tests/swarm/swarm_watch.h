@@ -1,5 +1,8 @@
-// Watches all processes of a swarm's job. There is one membership per number, no block is done
-// again while a node that has done it is there, and each example of an epoch counts once.
+// Watches all processes of a simulated job with random faults (swarm.h), and checks three
+// invariants. First, all nodes see the same membership (list of nodes) under each version number,
+// which is called its generation. Second, no block (part of the data) is processed twice in a pass
+// over the data while the process that first did it is still a member. Third, each example of an
+// epoch is counted once.
 #pragma once
 
 #include <cstdint>
@@ -23,12 +26,12 @@ namespace hemiola::swarm {
 // One process: a node may have several, one after the other.
 struct Life {
   NodeId node;
-  uint64_t instance = 0;
-  Membership membership;     // latest membership that it knows
-  bool started = false;      // its workers have run
-  Generation started_under;  // latest membership under which they have
-  bool over = false;
-  bool fenced = false;
+  uint64_t instance = 0;          // numbers all processes of the job, from 1
+  Membership membership;          // latest membership that it knows
+  bool started = false;           // its workers have run
+  Generation started_under;       // latest membership under which they have
+  bool over = false;              // the job has ended for it
+  bool fenced = false;            // the others have removed it while it was alive
   std::optional<Instant> died{};  // when it was killed
   bool asked_to_leave = false;
   bool left = false;
@@ -38,47 +41,53 @@ class Watch {
  public:
   Watch(uint32_t epochs, uint64_t examples) : epochs_(epochs), examples_(examples) {}
 
-  Life& born(NodeId node);
+  Life& born(NodeId node);  // registers a new process of the node
   // The node's latest process.
   Life& life(NodeId node) { return *now_.at(node.value); }
   const Life& life(NodeId node) const { return *now_.at(node.value); }
   const std::vector<std::unique_ptr<Life>>& lives() const { return lives_; }
   static bool present(const Life& who, const Membership& membership);
-  // Hears what the cluster machine tells the other machines of the node.
+  // Returns a state machine to add to the node, which passes the node's internal notices, such as
+  // membership changes, to heard().
   std::unique_ptr<StateMachine> ear(Life& life);
-  // Runs the worker's code, and hears its calls to the cluster machine.
+  // Runs the worker's code, and records the blocks that it is assigned and reports as done.
   void run(WorkerPort& port, Life& life, const std::function<void(WorkerPort&)>& main);
 
   // The first error; empty: none.
   const std::string& wrong() const { return wrong_; }
   bool finished() const { return finished_; }
-  // It ended early but in order: only nodes remained that had been asked to leave.
+  // The job shut down gracefully before its end, because only nodes remained that had been asked to
+  // leave.
   bool early() const { return early_; }
-  // All nodes that had learnt something are gone, and the others said so.
+  // The job ended with an error that is justified, because no node that had trained was left.
   bool given_up() const { return given_up_; }
+  // Declares that the test makes this node's workers throw an exception.
   void expect_throws_of(NodeId node) { throwing_ = node; }
-  // For some node the job is over, and it does not come again: so no job begins anew either.
+  // Whether the job is over for some node that will not be restarted. The job then cannot start
+  // again from scratch either.
   bool anyone_stays_away() const;
-  // Some process lives that has worked.
+  // Whether any process that has trained is still running.
   bool anyone_knows() const;
   double first_loss() const { return first_loss_; }
   double loss() const { return loss_; }
   // Rows that nodes have reported as rolled back or reset, because all their copies were gone.
   uint64_t rows_lost() const { return rows_lost_; }
-  uint64_t views() const { return views_.size(); }
+  uint64_t views() const { return views_.size(); }  // the number of distinct memberships
   std::function<void(Life&)> on_over;
   std::function<void()> on_membership;  // called before a new membership is checked
   std::function<void()> on_motion;      // called at each event of a membership change
 
-  // All processes that knew the job are gone.
+  // Forgets the history, because all processes have failed and the job starts from scratch.
   void begin_anew();
 
-  void say_wrong(const std::string& text);
+  void say_wrong(const std::string& text);  // records an error, if it is the first
   void heard(Life& life, const Notice& notice);
+  // The process has reported a block as done (block_told), or was assigned one (block_given).
   void block_told(const Life& life, uint32_t pass, const BlockDone& done);
   void block_given(const Life& life, uint32_t pass, uint32_t block);
 
-  // At the copying level a block is never aborted, so it counts as done once a program begins it.
+  // For training code that works on copies of rows (Run::blocks()). Its blocks are never aborted,
+  // so they count as done once they begin.
   void block_begun(const Life& life, uint32_t epoch, uint32_t block);
   // The listener of all processes.
   void on_event(const RunEvent& event);
@@ -91,8 +100,8 @@ class Watch {
   const uint32_t epochs_;
   const uint64_t examples_;
   std::vector<std::unique_ptr<Life>> lives_;
-  std::map<uint32_t, Life*> now_;  // by node
-  std::map<uint32_t, std::vector<std::byte>> views_;
+  std::map<uint32_t, Life*> now_;                     // by node
+  std::map<uint32_t, std::vector<std::byte>> views_;  // encoded memberships, by generation
   struct Done {
     const Life* by = nullptr;
     Generation under;  // the membership that it had then
@@ -102,7 +111,7 @@ class Watch {
   bool finished_ = false;
   bool early_ = false;
   bool given_up_ = false;
-  std::map<uint32_t, double> ended_;  // by epoch
+  std::map<uint32_t, double> ended_;  // by epoch: when it ended, in seconds
   uint64_t rows_lost_ = 0;
   double first_loss_ = 0;
   double loss_ = 0;

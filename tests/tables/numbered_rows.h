@@ -1,4 +1,5 @@
-// Lets one oracle run on dense and sparse tables, with or without an optimizer.
+// Lets one oracle (a test that checks a guarantee) run on dense and sparse tables of parameters,
+// with or without an optimizer.
 //
 // The oracles number their rows from 0 and count by adding to them. In a dense table a row's number
 // is its key. For a sparse table, these classes translate the numbers to scattered 64-bit keys. For
@@ -23,7 +24,8 @@ Key key_of(const TableSpec& spec, uint64_t number);
 std::vector<std::vector<float>> owned_rows(const std::vector<TableSet*>& nodes, TableId table,
                                            uint32_t count);
 
-// A Client whose calls take the numbers of rows instead of their keys.
+// A Client, a worker's interface to the tables, whose calls take the numbers of rows instead of
+// their keys.
 class NumberedClient {
  public:
   using Numbers = std::span<const Key>;
@@ -48,10 +50,12 @@ class NumberedClient {
   float* row(TableId table, Key number) {
     return client_.row(table, key_of(spec(table), number.value));
   }
+  // Announces that the worker will use these rows in the steps from `first` to `last`.
   void intend(TableId table, Numbers numbers, Clock first, Clock last) {
     client_.intend(table, keys(table, numbers), first, last);
   }
   void prefetch(TableId table, Numbers numbers) { client_.prefetch(table, keys(table, numbers)); }
+  // Whether the row can be used on this node without waiting.
   bool here(TableId table, Key number) {
     return client_.here(table, key_of(spec(table), number.value));
   }

@@ -1,13 +1,14 @@
-// A "storm" is a randomised workload on one table. Workers update rows through every kind of call,
-// announce correct and incorrect intents, and check in every read the invariants that must hold
-// under any placement.
+// A "storm" is a randomised workload on one parameter table. Workers update rows through every kind
+// of call, and announce correct and incorrect *intents* (hints that they will use a row soon). In
+// every read they check the invariants that must hold under any *placement*, the policy for which
+// nodes hold a row. A *clock* is one step of a worker.
 //
 // Source: four stress ideas in the tests of Renz-Wieland et al., "Good Intentions". (a) Values are
 // right while rows move. (b) Values that only grow are never seen to shrink. (c) Taking everything
 // back leads to the initial values. (d) Many workers on one row reach the exact total.
 //
-// A row is [first, shared, a cell for each worker]. Each time a worker adds 1 to its own cell and
-// to the shared one. Floats hold all these numbers exactly.
+// A row has a cell that nobody changes, a shared cell, and a cell for each worker. In each update a
+// worker adds 1 to its own cell and to the shared one. Floats hold all these numbers exactly.
 #pragma once
 
 #include <cstdint>
@@ -35,14 +36,14 @@ struct Storm {
   std::string sampling;     // rule by which workers also sample; empty: they do not
   double intents = 0.6;     // probability that a worker announces a use
   int32_t early = 0;        // some intents begin up to this many clocks later
-  double burst_chance = 0;  // probability that `early` empty clocks follow a clock
+  double burst_chance = 0;  // probability that `early` clocks without calls follow a clock
   bool for_good = false;    // some intents never end
   bool late_writes = true;  // some rows are changed some time after they were requested
-  Duration work = microseconds(200);
-  Duration calm = milliseconds(40);  // workers sleep for this long several times before the end
-  bool sleeps = false;               // workers sleep instead of computing
-  TableOptions table;                // make_setup() fills in its shape
-  oracle::Variation variation;
+  Duration work = microseconds(200);  // a worker computes for a random time up to this
+  Duration calm = milliseconds(40);   // workers sleep for this long several times before the end
+  bool sleeps = false;                // workers sleep instead of computing
+  TableOptions table;                 // make_setup() fills in its shape
+  oracle::Variation variation;        // further choices, such as a tiny cache
 
   uint32_t workers() const { return nodes * workers_per_node; }
   uint32_t cells() const { return 2 + workers(); }
@@ -51,14 +52,15 @@ struct Storm {
   TableSetup make_setup() const;
 };
 
-// Notes about all workers. `added`: by key and cell, what workers have added, counted just before.
-// Only the simulator can know it; empty with real processes.
+// Counters that all workers share. `added` holds what workers have added, by key and cell, and is
+// updated just before the row is. Only the simulator can keep it, so it is empty with real
+// processes.
 struct Ledger {
   std::vector<float> added;
   uint64_t reads = 0;  // rows checked
   uint64_t intents = 0;
   uint64_t kept = 0;  // rows that were local when their intent began
-  uint64_t due = 0;   // intended rows of which `kept` were local
+  uint64_t due = 0;   // rows whose intent was announced ahead; `kept` is a part of these
 };
 
 // One worker's whole run. Throws Violation at the first impossible read.

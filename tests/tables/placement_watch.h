@@ -1,5 +1,6 @@
-// Inspects the tables of all simulated nodes after every event. At most one node at a time may
-// change a row without telling others, and copies may exist only as long as their placement allows.
+// Inspects the parameter tables of all simulated nodes after every event. At most one node at a
+// time may hold a row *exclusively*, that is, change it without telling others. Cached copies may
+// exist only as long as the table's placement (its policy for caching and moving rows) allows.
 #pragma once
 
 #include <cstdint>
@@ -18,16 +19,18 @@ class Watch {
   Watch(TableId table, const TableSpec& spec, uint32_t rows);
 
   // Throws Violation if two nodes hold a row exclusively. A node gets a row only in an event of
-  // its own, so only `active` is inspected. For large tables each call checks a part.
+  // its own, so only the node `active`, which has just had one, is inspected. Each call checks up
+  // to kRowsPerEvent rows.
   void after_event(const Nodes& nodes, NodeId active);
 
   // Call it when nothing is in flight: exactly one node holds each row exclusively.
   void one_holder_each(const Nodes& nodes) const;
-  // No node has more than `most` copies.
+  // Checks that no node has more than `most` cached rows.
   void copies_at_most(const Nodes& nodes, uint32_t most) const;
 
-  uint64_t moves() const { return moves_; }
-  uint64_t copies() const { return copies_; }  // the largest number on all nodes together
+  uint64_t moves() const { return moves_; }  // how often a row's exclusive holder has changed
+  // The peak number of cached rows on all nodes together.
+  uint64_t copies() const { return copies_; }
 
  private:
   static constexpr size_t kRowsPerEvent = 16;

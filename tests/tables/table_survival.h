@@ -1,9 +1,12 @@
-// Runs random updates on tables whose nodes fail, leave and join, one generation after another, and
-// checks afterwards which updates the rows contain.
+// Runs random updates on tables whose nodes fail, leave and join, and checks afterwards which
+// updates the rows contain. A *generation* is the time between two changes of the set of nodes.
+// Rows are owned and backed up in groups called *partitions*, and a partition's *home* is the node
+// that should own it.
 //
 // A row has a cell for each worker that ever exists. A worker adds 1 to its own cell, by pushes and
 // in place, so each cell shows how many updates of that worker the row contains. All updates of a
-// node that has not failed must be there once. A failed node may lose those that were not secured.
+// node that has not failed must be there once. A failed node may lose those that were not
+// *secured*, that is, confirmed by Client::secure() to be in the backups.
 #pragma once
 
 #include <cstdint>
@@ -22,11 +25,13 @@ using oracle::Violation;
 struct Scenario {
   uint64_t seed = 1;
   uint32_t nodes = 3;  // in the first generation
+  // How many processes may join later.
   uint32_t newcomers = 0;
   uint32_t workers_per_node = 1;
   uint32_t rows = 12;
-  uint32_t clocks = 8;  // of each worker per generation
-  uint32_t calls = 6;   // of each worker per clock
+  uint32_t clocks = 8;  // steps of each worker per generation
+  uint32_t calls = 6;   // accesses of each worker per step
+  // Steps between two barriers; 0: no barriers.
   uint32_t barrier_every = 0;
   bool secures = false;  // workers call Client::secure() now and then
   // Partitions are not copied while workers train, as in a job that is short of memory.
@@ -34,6 +39,7 @@ struct Scenario {
   // Updates that a node's workers made at least this long before it failed must survive.
   Duration lag = seconds(1e6);
   TableOptions table;  // make_setup() fills in its shape
+  // Further options of the table. `copies` is the number of nodes that store each row.
   oracle::Variation variation = {.copies = 2};
 
   uint32_t cells() const { return (nodes + newcomers) * workers_per_node; }
@@ -43,7 +49,7 @@ struct Scenario {
 // A process through all generations: its name stays, and its rank changes.
 struct ClusterNode {
   uint32_t name = 0;    // no other process has it; it determines the workers' cells
-  uint32_t number = 0;  // in the Roster; a node that rejoins has its old number and a new name
+  uint32_t number = 0;  // its NodeId; a node that rejoins has its old number and a new name
   std::unique_ptr<TableSet> tables;  // null before its first generation
 };
 
@@ -62,6 +68,7 @@ class SimulatedCluster {
 
   struct Ending {
     bool finished = false;  // all workers have finished
+    // Why the simulation could not continue, if it got stuck.
     std::string stuck;
     uint64_t events = 0;
   };
@@ -73,8 +80,9 @@ class SimulatedCluster {
   // Runs one generation of all present nodes, with these failures. It ends at `end` even if the
   // workers have not finished, and then the failed nodes are removed. Throws Violation.
   Ending run_generation(sim::WorldOptions world, const std::vector<Kill>& kills, Instant end);
-  // Runs a generation to its end, and those that RebalanceReady asks for. Afterwards every
-  // partition is at its home and has all its copies. Throws Violation.
+  // Runs a generation to its end, and the further ones that the tables request (RebalanceReady) in
+  // order to change owners. Afterwards every partition is at its home and has all its copies.
+  // Throws Violation.
   void run_until_balanced(const sim::WorldOptions& world);
   // Runs one more generation without work. Then every row must have one owner and the right values,
   // and its backup must be equal to it.
@@ -85,19 +93,21 @@ class SimulatedCluster {
   void rejoin(uint32_t number);
   void leave(uint32_t name);  // gracefully: it takes part until it has handed over its rows
 
-  // True if this node must not fail, because a neighbour has gone since all rows last had two
-  // copies, and rows do not survive the loss of both.
+  // True if this node must not fail, because rows would be lost. Nodes form a ring in which each
+  // backs up its neighbour, and one of its neighbours has gone since all rows last had two copies.
   bool is_needed(uint32_t name) const;
   bool has_newcomer() const { return next_name_ < scenario_.nodes + scenario_.newcomers; }
   void shorten(uint32_t clocks) { scenario_.clocks = clocks; }
 
   const Scenario& scenario() const { return scenario_; }
   const std::vector<ClusterNode>& members() const { return members_; }  // by rank
+  // The number of members and leaving nodes.
   uint32_t parties() const { return static_cast<uint32_t>(members_.size() + leavers_.size()); }
   uint32_t generations() const { return generation_; }
   uint64_t lost() const { return lost_; }  // rows that no node had, in total
   uint64_t reads() const { return reads_; }
-  // The peak on any node, and what remained on all together at the end of the last generation.
+  // How much the protocol stores besides rows: the peak on any node, and what remained on all nodes
+  // together at the end of the last generation.
   const TableStateMachine::Bookkeeping& most() const { return most_; }
   const TableStateMachine::Bookkeeping& left() const { return left_; }
 
@@ -123,6 +133,7 @@ class SimulatedCluster {
 
   Count& count(uint32_t cell, Key row) { return counts_[cell * scenario_.rows + row.value]; }
   float start(Key row, uint32_t cell) const { return start_[row.value * scenario_.cells() + cell]; }
+  // Positions count the members first, and then the leaving nodes.
   ClusterNode& party(uint32_t position);
   uint32_t rank_of(uint32_t name) const;
   Roster roster() const;
@@ -131,6 +142,7 @@ class SimulatedCluster {
   void note_start();
   bool leavers_released() const { return progress_.started && progress_.need_leavers == 0; }
   bool is_replicated() const;
+  // Whether nothing is left to copy or hand over in this generation.
   bool is_at_rest() const;
   void note_bookkeeping(const sim::World& world);
   void check_read(uint32_t cell, Key row, const float* values);
@@ -151,10 +163,11 @@ class SimulatedCluster {
   Progress progress_;                         // of the last generation
   std::vector<uint32_t> owners_;              // by row: its owner's rank when the workers started
   bool replicated_ = true;                    // at the end of the last generation
-  std::vector<std::vector<uint32_t>> rings_;  // names in each generation since replicated_
-  Instant failed_at_;                         // the last failure
-  std::vector<Count> counts_;                 // by cell and row
-  std::vector<float> start_;                  // by row and cell: the initial values
+  // The members' names in each generation since all rows last had their copies.
+  std::vector<std::vector<uint32_t>> rings_;
+  Instant failed_at_;          // the last failure
+  std::vector<Count> counts_;  // by cell and row
+  std::vector<float> start_;   // by row and cell: the initial values
   uint64_t lost_ = 0;
   uint64_t reads_ = 0;
   TableStateMachine::Bookkeeping most_;

@@ -1,8 +1,10 @@
-// The choices by which every sweep varies its jobs, besides their work and their faults.
+// A *sweep* is a test that runs a random simulated job for each of many seeds. These are the
+// choices by which every sweep varies its jobs, besides their work and their faults.
 //
-// They lead the tables into rare paths: evictions at every step, hashed keys, a tree of clocks, and
-// optimizers. A seed determines them through a random stream of their own, so a failing job can be
-// run again with one of them turned off and everything else unchanged.
+// They lead the parameter tables into rare paths: cache evictions at every step, hashed keys,
+// optimizers, and so many nodes that the workers' step counts are combined along a tree. A seed
+// determines them through a random stream of their own, so a failing job can be run again with one
+// of them turned off and everything else unchanged.
 #pragma once
 
 #include <cstdint>
@@ -17,8 +19,8 @@ namespace hemiola::oracle {
 struct Variation {
   bool tiny_cache = false;  // the smallest cache, which has two rows
   bool sparse = false;      // rows have scattered 64-bit keys (numbered_rows.h)
-  bool optimizer = false;   // SGD with rate 1, which counts as exactly as addition does
-  uint32_t copies = 1;
+  bool optimizer = false;   // SGD with learning rate 1, so that counts stay exact
+  uint32_t copies = 1;      // the replication factor: how many nodes store each row
   uint32_t many_nodes = 0;  // if not 0, the job has this many nodes with one worker each
 
   // Makes the table sparse and gives it the optimizer, if these were chosen.
@@ -28,8 +30,8 @@ struct Variation {
   std::string describe() const;
 };
 
-// Each case of a sweep has other variations for the same seeds, so that more combinations are
-// tried.
+// Each test case of a sweep has different variations for the same seeds, so that more combinations
+// are tried.
 Variation random_variation(uint64_t seed, std::string_view name_of_case);
 
 }  // namespace hemiola::oracle

@@ -1,9 +1,10 @@
-// The visibility oracle: each update shows who made it and when, and workers check in every read
-// that they see exactly what the scheme promises.
+// A test of which updates a read of a shared table sees. Each update shows who made it and when. In
+// every read, workers check that they see exactly what the synchronisation scheme (such as SSP)
+// promises. A worker's *clock* counts its steps, each of which ends with a *tick*.
 //
-// Source: the four conditions of Ho et al. 2013. Each row has a cell for each (worker, clock): an
-// update by worker p at clock c adds 1 to cell (p, c). The plan determines which rows p updates how
-// often, so the final count of every cell is known.
+// Source: the four conditions for stale synchronous parallel (SSP) in Ho et al. 2013. Each row has
+// a cell for each (worker, clock): an update by worker p at clock c adds 1 to cell (p, c). The Plan
+// determines which rows p updates how often, so the final count of every cell is known.
 #pragma once
 
 #include <cstdint>
@@ -25,15 +26,15 @@ struct Plan {
   uint32_t phases = 2;  // separated by barriers
   uint32_t ticks = 4;   // per phase
   uint32_t pushes = 6;  // of each worker per clock
-  uint32_t reads = 3;
+  uint32_t reads = 3;   // likewise
   uint32_t rows_per_read = 4;
   Duration work = microseconds(200);  // at most, between two calls
   double stall_chance = 0;            // probability that a pause is longer by `stall`
   Duration stall = milliseconds(40);
   bool sleeps = false;  // workers sleep instead of computing
-  double intents = 0;   // probability that a worker announces a use, rightly or wrongly
+  double intents = 0;   // probability that a worker announces rows in advance, truthfully or not
   std::vector<TableOptions> tables;  // make_setup() fills in their shapes
-  Variation variation;
+  Variation variation;               // further choices, such as a tiny cache or sparse keys
 
   // A phase has ticks + 1 clocks of work. Cells are numbered through all phases.
   uint32_t clocks_in_phase() const { return ticks + 1; }
@@ -65,18 +66,21 @@ class Expected {
 // Notes about all workers. The simulator has one ledger for all. With real processes `clocks` is
 // empty, and the checks that need it are left out.
 struct Ledger {
-  std::vector<Clock> clocks;       // by worker: its latest clock
-  uint64_t reads = 0;              // rows checked
-  uint64_t missing_and_extra = 0;  // largest |A| + |B| of the lemma, in any read
-  std::vector<uint64_t> hashes;    // by worker, if resized: hash of all that it has read
-  uint64_t staleness_sum = 0;      // over all reads that the clients counted
+  std::vector<Clock> clocks;  // by worker: its latest clock
+  uint64_t reads = 0;         // rows checked
+  // The maximum, over all rows read, of the number of cells of earlier clocks that were incomplete
+  // plus the number of cells of the present or later clocks that were not zero.
+  uint64_t missing_and_extra = 0;
+  // By worker: a hash of all that it has read. Filled only if the test has resized it.
+  std::vector<uint64_t> hashes;
+  uint64_t staleness_sum = 0;  // over all reads that the clients counted
   uint64_t staleness_count = 0;
 };
 
-// One worker's whole run. Throws Violation at the first read that breaks the scheme's promise.
 struct Violation : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
+// One worker's whole run. Throws Violation at the first read that breaks the scheme's promise.
 void work(WorkerPort& port, TableSet& tables, const Plan& plan, const Expected& expected,
           Ledger& ledger);
 

@@ -20,11 +20,11 @@ class CacheLock {
   CacheLock(const CacheLock&) = delete;
   CacheLock& operator=(const CacheLock&) = delete;
 
-  bool held() const { return held_; }
+  bool held() const { return held_; }  // false if it stopped waiting, or locking is impossible
 
  private:
-  bool wait(const std::string& does, const Say& say) const;
-  std::string holder() const;
+  bool wait(const std::string& does, const Say& say) const;  // true if it got the lock
+  std::string holder() const;  // the process id that is written in the lock file
 
   const int file_;
   bool held_ = false;

@@ -6,7 +6,8 @@
 //   const uint64_t digest = read_cached(options, cache_source_of_files({path}), run, split,
 //                                       [&](RatingsSplit& into, const Runner& r) { parse(...); });
 //
-// `run` supplies threads (files/lines.h), and the returned *digest* is a hash of the parsed data.
+// `run` is a Runner, which runs tasks on the caller's threads (files/lines.h), and the returned
+// *digest* is a hash of the parsed data.
 //
 // A cache is rebuilt if the source files or the settings change, or if it is damaged. It is built
 // in a temporary folder and published by a rename, so no run sees an incomplete cache.
@@ -28,7 +29,7 @@ namespace hemiola {
 // A visitor for the fields of a data set. A set lists them in a method `void fields(DataFields&
 // f)`, as in `f("user", user), f("names", names)`. Checksums are normally verified when a cache is
 // mapped, but not those of a large array that is listed with f.in_parts("user", user). Its readers
-// must instead call check() on each range before they read it.
+// must instead call BigArray::check() on each range before they read it.
 class DataFields {
  public:
   virtual ~DataFields() = default;
@@ -67,7 +68,7 @@ class DataFields {
   bool in_parts_ = false;  // whether the current array was listed with in_parts()
 
  private:
-  std::string path_;
+  std::string path_;  // the name of the current field, such as "train.user"
 };
 
 using VisitFields = std::function<void(DataFields&)>;
@@ -99,8 +100,8 @@ struct CacheOptions {
 struct CacheSource {
   std::string name;     // the name of its cache
   std::string version;  // changes when the cache is out of date; empty if unknown
-  uint64_t bytes = 0;
-  std::string title;        // shown in progress messages; empty for no messages
+  uint64_t bytes = 0;   // the size of the input, which is compared with CacheOptions::from_bytes
+  std::string title;    // shown in progress messages; empty for no messages
   bool worked_out = false;  // computed from another data set
 };
 // `source` is what the user has specified, such as a folder or a pattern. If it later matches other
@@ -113,7 +114,8 @@ CacheSource cache_source_of_set(const std::string& name, uint64_t digest, uint64
 // A hash of the parsed data. It is the same for equal data, whether or not they are cached.
 uint64_t digest_of(const VisitFields& fields, const Runner& run);
 
-// A cache is a folder with one file for each array, a manifest, and the checksums of its pages.
+// A cache is a folder with one file for each array, a manifest (a JSON file that describes the
+// fields), and a file with a checksum for each page of the arrays.
 inline constexpr const char* kCacheManifest = "manifest.json";
 inline constexpr const char* kCachePageSums = "page-sums";
 
@@ -124,8 +126,8 @@ uint64_t map_cache(const std::string& folder, const Runner& run, const VisitFiel
                    bool verify_all = false);
 
 // Renames the complete cache in `unfinished` to `folder`, and removes the other versions, whose
-// paths are `prefix`-VERSION. A caller that holds the CacheLock also removes what killed processes
-// have left behind. Throws DiskError.
+// paths are `prefix`-VERSION. If the caller holds the CacheLock, the lock for building this cache,
+// it also removes what killed processes have left behind. Throws DiskError.
 void publish_cache(const std::string& unfinished, const std::string& folder,
                    const std::string& prefix, bool holds_lock);
 

@@ -43,8 +43,11 @@ class RemoteCache final : public CachePeers {
   // Call this when the data are loaded. Until then, peers wait for a node that sees the files.
   void finish_loading() { loaded_ = true; }
 
+  // Fills the data set from another node's cache and returns its digest. `run` is a parallel for
+  // loop, and `visit` enumerates the fields of the data set.
   std::optional<uint64_t> fetch(const CacheOptions& options, const Runner& run,
                                 const VisitFields& visit) override;
+  // Lets peers download the cache in `folder`.
   void offer(const std::string& folder, uint64_t digest) override;
 
  private:

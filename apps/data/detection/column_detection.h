@@ -34,11 +34,12 @@ class DetectedColumn {
   // Sentences.
   bool is_prose() const { return most(texts_); }
 
-  // There are at least two values, and each occurs in many lines.
+  // There are at least two distinct values, and each occurs in many lines.
   bool are_classes() const;
   // Nearly every line has a different value.
   bool are_names() const;
-  // Some numbers are too large for a rating scale, so they are probably counts.
+  // More than 1 % of the numbers have a magnitude above 100, which is too large for a rating scale,
+  // so they are probably counts.
   bool pass_scale() const { return 100 * beyond_scale_ > lines_; }
   // The value that all lines share, if there are many lines. Otherwise it is empty.
   std::string_view always() const;
@@ -48,9 +49,10 @@ class DetectedColumn {
  private:
   bool most(size_t lines) const { return lines_ > 0 && 10 * lines >= 9 * lines_; }
 
+  // The number of all lines, and of those whose value is of each kind.
   size_t lines_ = 0, numbers_ = 0, ids_ = 0, amounts_ = 0, dates_ = 0, moments_ = 0,
          unix_times_ = 0, texts_ = 0, beyond_scale_ = 0;
-  std::unordered_map<std::string_view, size_t> counts_;
+  std::unordered_map<std::string_view, size_t> counts_;  // how often each value occurs
 };
 
 }  // namespace hemiola

@@ -11,18 +11,18 @@
 namespace hemiola {
 
 struct DetectedFormat {
-  // `clicks` are pairs of user and item; `table` is a CSV file or similar with a label.
+  // `clicks` are pairs of user and item; `table` is a CSV file or similar with a label column.
   enum class Holds : uint8_t { ratings, clicks, triples, libsvm, text, table, unknown };
 
   Holds holds = Holds::unknown;
   // The file could equally well hold ratings, or the triples (head, relation, tail) of a graph.
   bool ambiguous = false;
-  Columns columns;    // of ratings, clicks, triples and tables
+  Columns columns;    // the separator, and which column holds what; not for libsvm or text
   ColumnNames named;  // the data.columns settings that select these columns
-  // For clicks, which are pairs of user and item without a rating: why the numeric column was not
-  // taken for ratings, such as "is always 1".
+  // For clicks: why the numeric column was not taken for ratings, such as "is always 1".
   std::string no_ratings;
-  // The first line's value for each role (such as user or item); for text, a common word.
+  // The first line's values in the selected columns (such as user and item); for text, a common
+  // word.
   std::vector<std::string> first;
   bool two_classes = false;  // for LIBSVM: there are exactly two labels
 };
@@ -37,7 +37,7 @@ DetectedFormat detect_text_format(std::string_view head);
 bool names_no_ratings(const std::string& name);
 
 // Finds the columns of a file that the user has declared to hold ratings or clicks. `asked` holds
-// any columns that the user has named. `seen` is the result of automatic detection.
+// any columns that the user has named. `seen` is what look_at() has returned for the file.
 DetectedFormat detect_ratings_format(const std::string& path, const DetectedFormat& seen,
                                      const ColumnNames& asked, bool clicks);
 

@@ -27,10 +27,11 @@ struct Date {
 // This includes ambiguous dates such as `28/01/24`.
 bool is_date(std::string_view text);
 
-// `2023-05-31`, `2023/05/31 14:05`, `5/31/2023`, `31.05.2023`.
+// Parses a date such as `2023-05-31`, `2023/05/31 14:05`, `5/31/2023` or `31.05.2023`. Returns
+// false if the text is not a valid date in this order.
 bool read_date(std::string_view text, DateOrder order, Date& date);
 
-// `2023-05-31`
+// Formats a number of days since 1970-01-01, as in `2023-05-31`.
 std::string day_text(int32_t day);
 
 }  // namespace hemiola

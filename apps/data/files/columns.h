@@ -18,7 +18,7 @@ namespace hemiola {
 struct ColumnRole {
   std::string_view name;
   // Conventional column names for it, best first, in lower case and without "id". So `user` also
-  // matches User-ID, and `*score` matches any name that ends in "score".
+  // matches User-ID. A leading `*` matches any prefix, as in `*score`.
   std::string_view usual;
   bool number = false;  // its values are numeric
   bool needed = true;   // false if a file may lack this column
@@ -37,6 +37,7 @@ using ColumnNames = std::map<std::string, ColumnName>;  // by role
 struct Columns {
   static constexpr size_t kNone = SIZE_MAX;
 
+  // How a line is split into columns, for example by which separator.
   RecordForm form;
   uint64_t heading = 0;        // the header's line number, from 1; 0 if there is none
   size_t count = 0;            // columns of the first record
@@ -62,7 +63,8 @@ Columns find_columns(std::string_view head, std::span<const ColumnRole> roles,
 // the number of lines that were skipped.
 std::string_view skip_header(std::string_view file_begin, const Columns& columns, uint64_t& lines);
 
-// Finds the separator that best splits the first lines into the wanted number of columns.
+// Finds the separator that best splits the first lines into `max_wanted` columns. If none fits most
+// lines, it tries fewer columns, down to `least_wanted`.
 RecordForm find_form(std::string_view head, size_t max_wanted, size_t least_wanted);
 
 // Normalises a column name, so that "User-ID" becomes "user".
@@ -71,11 +73,13 @@ std::string plain_word(std::string_view name);
 // Whether the name denotes a time, as `timestamp` and `order_date` do.
 bool is_time_name(std::string_view name);
 
-// Returns the index of the column that matches `words` (see ColumnRole::usual), or kNone.
+// Returns the index of the column whose name in the header line `heading` matches `words` (see
+// ColumnRole::usual), or Columns::kNone.
 size_t place_by_usual_name(const std::vector<std::string>& heading, std::string_view words);
 
-// Returns the index of the column that data.columns.ROLE selects by name or by number. Throws Error
-// if there is no such column.
+// Returns the index of the column that data.columns.ROLE selects by name or by number. `column` is
+// the value of that setting, and `count` is the number of columns in the file. Throws Error if
+// there is no such column.
 size_t place_asked(const std::string& role, const std::string& column,
                    const std::vector<std::string>& heading, size_t count, const std::string& path);
 

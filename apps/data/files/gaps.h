@@ -13,13 +13,14 @@ namespace hemiola {
 
 struct Gaps {
   std::vector<uint64_t> at;  // for each such line, the number of records before it
-  uint64_t records = 0;
-  bool comments = true;  // false for triples, where no line is a comment
+  uint64_t records = 0;      // the number of records (lines with data) in the text
+  bool comments = true;      // false for knowledge-graph triples, whose files have no comments
 
   void add(const Gaps& next);  // appends the gaps of the following text
 };
 
-// Leave `form` unset for LIBSVM files, in which any # begins a comment.
+// Finds the gaps in `text`. `form` describes its format, such as the separator of columns. Leave it
+// unset for LIBSVM files, in which any # begins a comment.
 Gaps gaps_in(std::string_view text, const std::optional<RecordForm>& form, bool comments = true);
 
 }  // namespace hemiola

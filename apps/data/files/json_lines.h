@@ -8,10 +8,11 @@
 
 namespace hemiola {
 
-// `head` is the beginning of the file, already read from `rest`, and the keys in it become the
-// columns. Each input line gives one output line, so line numbers are shifted by the header. A line
-// that is not an object becomes a single column. If the first line is not an object, this returns
-// nullptr and leaves both arguments unchanged.
+// A Source is a stream of a file's bytes. `head` is the beginning of the file, already read from
+// `rest`, and the keys in it become the columns. Each input line gives one output line, so the
+// header makes all line numbers larger by one. A line that is not an object becomes a single
+// column. If the first line is not an object, this returns nullptr and leaves both arguments
+// unchanged.
 std::unique_ptr<Source> json_lines(std::string& head, std::unique_ptr<Source>& rest);
 
 }  // namespace hemiola

@@ -53,7 +53,7 @@ struct PartLines {
   std::optional<LineError> error;  // the error at which parsing stopped
   uint64_t skipped = 0;            // lines that could not be read
   std::optional<LineError> first_skipped;
-  Gaps gaps;  // empty lines and comments; filled only if SkippedLines::gaps is set
+  Gaps gaps;  // where empty lines and comments are; filled only if SkippedLines::gaps is set
 
   // Records a malformed line. Returns false if parsing must stop because `skips_bad` is not set.
   bool skip(LineError wrong, bool skips_bad);
@@ -69,6 +69,7 @@ struct SkippedLines {
   // For the description of the data: "; skipped 3 lines, first FILE:17: expected ...".
   std::string text() const;
 
+  // Lists the fields that are saved when the parsed data are cached on disk.
   template <class Fields>  // DataFields (data/cache/data_cache.h)
   void fields(Fields& f) {
     f("count", count), f("first", first);
@@ -91,7 +92,7 @@ class TextBuffer {
 };
 
 // Splits a source at line ends, or for Cut::words also at blanks. Every chunk but the last ends
-// with a newline or a blank. Lines of JSON become CSV (json_lines.h).
+// with a newline or a blank. A JSON Lines file is converted to CSV (json_lines.h).
 class Chunks {
  public:
   static constexpr size_t kChunkBytes = 512 << 10;
@@ -103,8 +104,8 @@ class Chunks {
   // Returns up to `bytes` bytes from the beginning of the file. The view is valid until the next
   // call. REQUIRES: next() has not been called.
   std::string_view head(size_t bytes = 64 << 10);
-  // Splits only at the ends of records of this form. REQUIRES: Cut::lines, and next() has not been
-  // called.
+  // Splits only at the ends of CSV records with this separator and quoting, because a quoted field
+  // may contain newlines. REQUIRES: Cut::lines, and next() has not been called.
   void cut_at_records(const RecordForm& form) { records_ = form; }
   const std::optional<RecordForm>& records() const { return records_; }
 
@@ -117,10 +118,11 @@ class Chunks {
   uint64_t added_lines() const { return added_lines_; }
 
  private:
-  // The length of the complete lines, words or records at the beginning of `text`.
+  // The length of the complete lines, words or records at the beginning of `text`. The first
+  // `searched` bytes are known to contain no boundary.
   size_t whole(std::string_view text, size_t searched) const;
   size_t read(char* to, size_t bytes);
-  void put_back(std::string_view tail);
+  void put_back(std::string_view tail);  // makes read() return these last bytes again
 
   std::string path_;
   size_t chunk_bytes_;

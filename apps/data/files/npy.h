@@ -27,6 +27,7 @@ class NpyWriter {
  private:
   void append(const void* data, size_t size);
 
+  // Writes under a temporary name, and renames the file when it is complete.
   Publisher file_;
   std::string buffer_;
   uint64_t left_;  // values still to write

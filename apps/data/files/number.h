@@ -35,7 +35,8 @@ inline unsigned leading_digits(uint64_t v) {
   return bad == 0 ? 8 : static_cast<unsigned>(std::countr_zero(bad)) / 8;
 }
 
-// The value of the first `n` characters, which must all be digits. REQUIRES: 1 <= n <= 8.
+// The value of the first `n` characters that are packed into `v`, which must all be digits.
+// REQUIRES: 1 <= n <= 8.
 inline uint32_t value_of(uint64_t v, unsigned n) {
   v = (v & 0x0F0F0F0F0F0F0F0F) << (64 - 8 * n);
   v = v * 10 + (v >> 8);
@@ -70,7 +71,7 @@ inline const char* parse_uint(const char* at, const char* end, uint64_t& out) {
   return behind == at ? nullptr : behind;
 }
 
-// The general case: all that std::from_chars reads, and a leading +.
+// The general case: accepts what std::from_chars does, and also a leading +.
 const char* parse_float_slowly(const char* at, const char* end, float& out);
 
 // A finite decimal number, rounded to double and then to float.
@@ -115,7 +116,7 @@ inline const char* parse_float(const char* at, const char* end, float& out) {
   return p;
 }
 
-// The whole text is a number that parse_float() reads.
+// Returns whether the whole text is a number that parse_float() accepts, and stores it in `out`.
 inline bool is_float(std::string_view text, float& out) {
   constexpr size_t kExact = 15;  // numbers with this many digits are exact as doubles
   const char *at = text.data(), *end = at + text.size();

@@ -1,8 +1,8 @@
 // Splits delimited text, such as CSV and TSV, into records and columns.
 //
-// A RecordForm says which separator a file uses and whether it has quotes. If it has, a column may
-// be quoted as in RFC 4180. It may then contain separators and line breaks, and "" stands for one
-// quote. A quote anywhere else is an ordinary character.
+// A RecordForm says which separator a file uses and whether it uses quotes. If it does, a column
+// may be quoted as in RFC 4180. It may then contain separators and line breaks, and "" stands for
+// one quote. A quote anywhere else is an ordinary character.
 //
 // In files separated by `;`, numbers may have a decimal comma, so `3,5` is read as `3.5`.
 #pragma once
@@ -18,8 +18,8 @@
 namespace hemiola {
 
 struct RecordForm {
-  // A tab, ',', ';' or '|' separates columns as itself. Two values are special: ' ' stands for any
-  // run of blanks, and ':' for the two characters "::".
+  // A tab, ',', ';' or '|' is the separator itself. Two values are special: ' ' stands for any run
+  // of blanks, and ':' for the two characters "::".
   char separator = ' ';
   bool quotes = false;
 
@@ -47,7 +47,7 @@ class RecordReader {
  private:
   void split(std::string_view line, char separator);
   void split_quoted(std::string_view line);
-  std::string_view unquoted(std::string_view inside);
+  std::string_view unquoted(std::string_view inside);  // replaces each "" by one quote
   // Replaces a decimal comma by a point.
   std::string_view with_point(std::string_view column);
 

@@ -38,7 +38,8 @@ std::unique_ptr<Source> open_source(const std::string& path);
 
 // Expands a comma-separated list of paths. A folder stands for its files, and `*`, `?` and `[...]`
 // work as in a shell. Matches are sorted by name, and empty files are omitted. If there are several
-// files, documentation such as README is omitted too. Throws MissingFile if no file is left.
+// files, documentation such as README is omitted too, and is listed in `left_out`. Throws
+// MissingFile if no file is left.
 std::vector<std::string> listed_files(const std::string& list,
                                       std::vector<std::string>* left_out = nullptr);
 

@@ -1,5 +1,5 @@
-// Fashion-MNIST from Debian's package dataset-fashion-mnist: 60,000 + 10,000 grey images of
-// clothes, 28 x 28, in ten classes.
+// Fashion-MNIST from Debian's package dataset-fashion-mnist: grey images of clothes in ten classes,
+// with 28 x 28 pixels. 60,000 are for training and 10,000 for testing.
 //
 // Source: Xiao, Rasul, Vollgraf: Fashion-MNIST, 2017. Its licence is MIT.
 #pragma once
@@ -18,7 +18,7 @@ struct FashionMnist {
 std::string fashion_mnist_train();
 std::string fashion_mnist_test();
 
-// Throws Error, which names the package, if the file is missing.
+// Throws Error, which names the package, if the image file at the path `images` is missing.
 void require_fashion_mnist(const std::string& images);
 
 // Throws like require_fashion_mnist() and read_images().

@@ -2,9 +2,9 @@
 // ("planted") model, so the best achievable quality is known. The loss of that model on the test
 // set is called the *floor*.
 //
-// Rows are independent; the last ones are the test set. The Runner (files/lines.h), which supplies
-// threads, affects only the speed. Logarithms and exponentials come from the C library, so the last
-// bits may differ with another library.
+// Rows (examples) are independent; the last ones are the test set. The Runner (files/lines.h),
+// which supplies threads, affects only the speed. Logarithms and exponentials come from the C
+// library, so the last bits may differ with another library.
 #pragma once
 
 #include <cstdint>
@@ -17,14 +17,14 @@
 
 namespace hemiola {
 
-// rating = 3.5 + user's bias + item's bias + user's factors . item's factors + noise. All parts are
-// normal; the product of factors has standard deviation `signal`, each bias `bias`. No learner can
-// have a lower expected RMSE than `noise`.
+// rating = 3.5 + user's bias + item's bias + user's factors . item's factors + noise. All terms are
+// normally distributed; the product of factors has standard deviation `signal`, each bias `bias`.
+// No learner can have a lower expected RMSE than `noise`.
 struct SyntheticRatings {
   uint32_t users = 20'000;
   uint32_t items = 5'000;
   uint64_t ratings = 1'000'000;
-  uint32_t rank = 8;
+  uint32_t rank = 8;    // the number of factors of a user or an item
   float noise = 0.75F;  // standard deviation
   float signal = 0.7F;
   float bias = 0.3F;
@@ -42,14 +42,14 @@ struct GeneratedRatings {
 
 GeneratedRatings make_ratings(const SyntheticRatings& settings, const Runner& run = in_order);
 
-// Rows of `nonzeros` different features with value 1, drawn by a power law. The label is +1 with
-// the logistic probability of bias + the sum of the row's planted weights, which are normal with
-// standard deviation `signal`. Then a share `noise` of the labels is inverted.
+// Rows of `nonzeros` distinct features with value 1, drawn by a power law. The label is +1 with
+// probability sigmoid(bias + the sum of the planted weights of the row's features). The weights are
+// normal with standard deviation `signal`. Then a share `noise` of the labels is inverted.
 struct SyntheticLogistic {
   uint64_t rows = 1'000'000;  // train and test together
   uint32_t features = 1'000'000;
   uint32_t nonzeros = 20;
-  double skew = 1.1;
+  double skew = 1.1;  // the exponent of the power law
   double signal = 0.7;
   double bias = -1;
   double noise = 0;
@@ -73,8 +73,9 @@ struct SyntheticClicks {
   uint64_t first = 0;  // index of the first row to generate
 };
 
-// Least squares for the Lasso: features drawn uniformly, normal values, and label = row . weights +
-// noise. Only `true_weights` of the weights are not 0: these have absolute values from 0.5 to 1.5.
+// Least squares for the Lasso: features drawn uniformly, normally distributed values, and label =
+// row . weights + noise. Only `true_weights` of the weights are not 0: these have absolute values
+// from 0.5 to 1.5.
 struct SyntheticRegression {
   uint64_t rows = 100'000;
   uint32_t features = 100'000;

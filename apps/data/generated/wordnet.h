@@ -24,16 +24,18 @@ namespace hemiola {
 struct WordnetOptions {
   std::string folder = "/usr/share/wordnet";
   uint32_t synsets = 40'943;  // at most this many are kept
-  uint32_t valid = 3'034;     // triples, as in WN18RR; fewer when the graph is small
+  uint32_t valid = 3'034;     // validation triples, as in WN18RR; fewer in a small graph
   uint32_t test = 3'134;
   uint64_t seed = 1;
 };
 
 struct Wordnet {
-  // An entity is named after its first word, its kind (n, v, a, r) and the number of the word's
-  // meaning: "dog.n.01". All entities of valid and test occur in train.
+  // An entity is named after its first word, its part of speech (n, v, a or r for noun, verb,
+  // adjective or adverb) and the number of the word's meaning: "dog.n.01". All entities of valid
+  // and test occur in train.
   TripleData data;
-  // A description of each entity: "02084071-n TAB dog, domestic dog TAB a member of".
+  // For each entity, its WordNet id, its words and its definition: "02084071-n TAB dog, domestic
+  // dog TAB a member of".
   std::vector<std::string> about;
 };
 

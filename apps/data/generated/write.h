@@ -18,7 +18,7 @@ class TextFile {
   explicit TextFile(const std::string& path);
 
   void add(const Ratings& ratings);
-  // Indices count from 1; classes are written as -1 and 1.
+  // Writes LIBSVM's format. Feature indices count from 1; classes are written as -1 and 1.
   void add(const SparseExamples& examples);
   void commit();
 
@@ -28,9 +28,9 @@ class TextFile {
   TextFile& character(char c);
   void flush();
 
-  Publisher file_;
+  Publisher file_;  // writes a temporary file, and renames it on commit()
   std::vector<char> buffer_;
-  size_t at_ = 0;
+  size_t at_ = 0;  // the bytes of buffer_ that are filled
 };
 
 void write_ratings(const std::string& path, const Ratings& ratings);

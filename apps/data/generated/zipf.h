@@ -25,11 +25,11 @@ class Zipf {
   // The integral of x^-skew from 1 to x, and its inverse.
   double integral(double x) const;
   double inverse(double area) const;
-  double weight(double k) const;
+  double weight(double k) const;  // k^-skew
 
   uint64_t n_;
   double skew_;
-  double low_ = 0, high_ = 0;  // the draw is between these areas
+  double low_ = 0, high_ = 0;  // the range of integral() from which a point is drawn
   double sure_ = 0;            // a point this close below its rank is accepted without a test
 };
 

@@ -27,17 +27,19 @@ struct Triples {
   }
   bool operator==(const Triples&) const = default;
 
-  template <class Fields>  // DataFields (data/cache/data_cache.h)
+  template <class Fields>  // lists the fields that the disk cache stores (data_cache.h)
   void fields(Fields& f) {
     f("head", head), f("relation", relation), f("tail", tail);
   }
 };
 
-// Entities and relations are numbered by how often they are used in train (order.h).
+// Entities and relations are numbered by how often they occur in `train` (order.h). The two
+// dictionaries map their names to these ids.
 struct TripleData {
   Triples train, valid, test;
   Dictionary entities, relations;
-  // Entities with a smaller id occur in `train`, and the others only in `valid` or `test`.
+  // Entities and relations with ids below these numbers occur in `train`. The others occur only in
+  // `valid` or `test`.
   uint32_t trained_entities = 0;
   uint32_t trained_relations = 0;
   bool heading = false;  // whether the last file that was read has a header
@@ -62,7 +64,8 @@ struct TripleOptions {
 std::span<const ColumnRole> triple_roles();
 
 // Reads the three files into `into`, which must be empty. A set whose path is empty stays empty.
-// Throws Error with file and line; a file without any triple is an error.
+// `run` is the parallel for loop that is used for parsing. Throws Error with file and line; a file
+// without any triple is an error.
 void read_triples(const std::string& train, const std::string& valid, const std::string& test,
                   const Runner& run, const TripleOptions& options, TripleData& into);
 inline TripleData read_triples(const std::string& train, const std::string& valid,
@@ -74,7 +77,7 @@ inline TripleData read_triples(const std::string& train, const std::string& vali
 }
 
 // Deterministically moves about this fraction of the training set to the empty test set. A triple
-// stays in the training set if one of its entities or its relation occurs in no other.
+// stays in the training set if one of its entities or its relation occurs in no other triple.
 void hold_out(TripleData& data, double share);
 
 }  // namespace hemiola

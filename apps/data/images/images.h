@@ -23,7 +23,7 @@ struct Images {
   size_t size() const { return labels.size(); }
   size_t image_bytes() const { return size_t{height} * width * channels; }
 
-  template <class Fields>  // DataFields (data/cache/data_cache.h)
+  template <class Fields>  // lists the fields that the disk cache stores (data_cache.h)
   void fields(Fields& f) {
     f("height", height), f("width", width), f("channels", channels), f("classes", classes);
     f("pixels", pixels), f("labels", labels);
@@ -32,8 +32,8 @@ struct Images {
 
 // Reads either an IDX file (the format of MNIST) of images and one of labels, or CIFAR-10 batches.
 // The format is detected from the first bytes. `images` is a comma-separated list of files.
-// `labels` is only for IDX; if it is empty, the file with the usual name is used (labels-idx1 for
-// images-idx3). Throws Error that names the file and the problem.
+// `labels` is only for IDX; if it is empty, the name is that of the image file with "images-idx3"
+// replaced by "labels-idx1". Throws Error that names the file and the problem.
 Images read_images(const std::string& images, const std::string& labels);
 // Lists the files that read_images() would read, whether or not they exist.
 std::vector<std::string> files_of_images(const std::string& images, const std::string& labels);
@@ -49,7 +49,7 @@ void check_same_kind(const Images& train, const std::string& train_path, const I
 // Removes about this fraction of the images from the training set, and returns them.
 Images hold_out(Images& train, double share);
 
-// Reads `size` bytes, or fewer at the end.
+// Reads `size` bytes from a stream, or fewer at its end. Returns the number of bytes read.
 size_t read_up_to(Source& source, uint8_t* into, size_t size);
 
 }  // namespace hemiola

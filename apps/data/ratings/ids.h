@@ -11,10 +11,12 @@
 namespace hemiola {
 
 // While a file is being read, integer ids are stored as they are, which avoids hashing. They are
-// converted to names when the first other id appears, or at the latest in settle().
+// converted to *names* (strings in a Dictionary, which numbers them) when the first id appears that
+// is not such an integer, or at the latest in settle().
 class IdColumn {
  public:
-  // The id columns of the training and test sets and their shared names must outlive this object.
+  // `train` and `test` are the id columns of the two sets of ratings, and `names` serves both. All
+  // three must outlive this object.
   IdColumn(BigArray<uint32_t>& train, BigArray<uint32_t>& test, Dictionary& names)
       : sets_{&train, &test}, names_(names) {}
 

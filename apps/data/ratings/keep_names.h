@@ -17,7 +17,8 @@ namespace hemiola {
 uint32_t keep_names(const Dictionary& before, std::string_view kind, Dictionary& names,
                     uint64_t& digest);
 
-// For the description of the data: "; 149 users of before are in no rating". Empty if `kept` is 0.
+// Returns a clause for the description of the data, or nothing if `kept` is 0. The arguments 149,
+// "users" and "rating" give "; 149 users of before are in no rating".
 std::string kept_text(uint32_t kept, const std::string& what, const std::string& example);
 
 }  // namespace hemiola

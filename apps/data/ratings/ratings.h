@@ -18,15 +18,17 @@
 namespace hemiola {
 
 struct Ratings {
-  // All three have the same length: one entry per rating, in file order.
+  // All three have the same length: one entry per rating, in file order. Users and items are
+  // numbered from 0.
   BigArray<uint32_t> user, item;
   BigArray<float> value;
-  uint32_t users = 0;  // larger than any user
+  uint32_t users = 0;  // larger than any number in `user`
   uint32_t items = 0;
 
   size_t size() const { return value.size(); }
   bool operator==(const Ratings&) const = default;
 
+  // Lists the members that are stored in the cache of parsed data.
   template <class Fields>  // DataFields (data/cache/data_cache.h)
   void fields(Fields& f) {
     f("user", user), f("item", item), f("value", value), f("users", users), f("items", items);
@@ -53,23 +55,25 @@ struct RatingsOptions {
   // Lines that cannot be read are counted instead of being an error.
   bool skip_bad = false;
   // The column, counted from 1, with the number of each line's cross-validation fold. The lines of
-  // `test_fold` become the test set. If it is 0, there are no folds and the test set stays empty.
+  // `test_fold` become the test set. If `fold_column` is 0, there are no folds and the test set
+  // stays empty.
   uint32_t fold_column = 0;
   int32_t test_fold = 0;
   // For implicit feedback: a line may end after the item. Its value is then infinite, so that it
   // exceeds any value of the setting model.min_rating.
   bool clicks = false;
-  // For a file to be scored: the ratings may be missing even if `columns` names their column. Their
-  // value is then infinite.
+  // For a file whose ratings a saved model is to predict: the ratings may be missing even if
+  // `columns` names their column. Their value is then infinite.
   bool to_score = false;
 };
 
-// The fields to which the setting data.columns can assign a column.
+// The roles, such as user and item, to which the setting data.columns can assign a column.
 std::span<const ColumnRole> rating_roles();
 
-// Fills an empty split from a training file and an optional test file. Throws Error, naming the
-// file and line, for malformed input. It is also an error if a file has no ratings, if the test
-// fold is empty or contains all lines, or if both a test fold and a test file are given.
+// Fills an empty split from a training file and an optional test file. `run` supplies the threads.
+// Throws Error, naming the file and line, for malformed input. It is also an error if a file has no
+// ratings, if the test fold is empty or contains all lines, or if both a test fold and a test file
+// are given.
 void read_ratings(const std::string& train, const std::string& test, const RatingsOptions& options,
                   const Runner& run, RatingsSplit& into);
 inline RatingsSplit read_ratings(const std::string& path, const RatingsOptions& options = {},

@@ -10,8 +10,9 @@
 
 namespace hemiola::test {
 
-// If all user ids in the file are integers, each user gets its id as its number. Otherwise the
-// users stay as they are. The same holds for items.
+// If all user ids in the file are integers, each user's index in `split` is replaced by that
+// integer, and the names are dropped. Otherwise the users stay as they are. The same holds for
+// items.
 inline RatingsSplit as_written(RatingsSplit split) {
   const auto translate = [](Dictionary& names, BigArray<uint32_t>& train,
                             BigArray<uint32_t>& test) {

@@ -18,15 +18,17 @@ struct RatingsForm {
   bool test = false;  // it is a test file: lines without a cross-validation fold go to the test set
 };
 
+// The result of parsing one chunk. The base class counts its lines and holds any parse error.
 struct RatingsPart : PartLines {
-  RatingsSplit split;          // without `users`, `items` and `skipped`
-  std::vector<int32_t> folds;  // the first kManyFolds distinct cross-validation folds
+  RatingsSplit split;          // training and test ratings; `users`, `items`, `skipped` are unset
+  std::vector<int32_t> folds;  // up to kManyFolds distinct fold numbers, for an error message
 };
 
 inline constexpr size_t kManyFolds = 32;
 // Adds `fold` unless it is already listed or the list has kManyFolds entries.
 void add_fold(std::vector<int32_t>& folds, int32_t fold);
 
+// These return the mapping from the file's user ids, or item ids, to rows of the model.
 IdColumn users_of(RatingsSplit& split);
 IdColumn items_of(RatingsSplit& split);
 

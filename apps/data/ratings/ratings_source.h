@@ -19,7 +19,8 @@ struct RatingsSource {
   SyntheticRatings made{.users = 6'000, .items = 4'000};
 };
 
-// Declares only the settings that apply to data.kind.
+// Binds the fields of `o` to their keys in `s`. It declares only the settings that apply to the
+// chosen kind of data (the setting data.kind).
 void declare(Settings& s, RatingsSource& o, const DataOptions& data);
 
 // Throws Error for settings that do not fit together.
@@ -31,20 +32,21 @@ struct SourcedRatings {
   std::string evaluated_on;  // "100 k held-out ratings"
   bool held_out = false;     // the test set was split off the training data
   uint64_t digest = 0;       // a hash of the data
-  // When training continues from an earlier model, "kept_users" and "kept_items" count the rows
-  // that only that model had (keep_names.h).
+  // Named numbers about the data. When training continues from an earlier model, "kept_users" and
+  // "kept_items" count the rows that only that model had (keep_names.h).
   std::map<std::string, double> facts;
 };
 
 // `before` holds the row names of an earlier model, in the format of row_names(). Users and items
-// that occur only there get the last numbers. Throws Error, naming the file and the line.
+// that occur only there get the highest numbers. `run` runs tasks, possibly in parallel. Throws
+// Error, naming the file and the line.
 SourcedRatings load_ratings(const RatingsSource& from, const DataOptions& data, uint64_t seed,
                             const CacheOptions& cache_options, const Dictionary& before,
                             const Runner& run);
 
 // Names the rows of a table that holds all users and then all items, as in "user ann" and "item
-// 17". The function is empty for generated ratings. `ratings` must outlive it, and each result is
-// valid until the next call.
+// 17". The returned function is empty for generated ratings. `ratings` must outlive it, and each
+// result is valid until the next call.
 std::function<std::string_view(uint32_t row)> row_names(const RatingsSplit& ratings);
 
 }  // namespace hemiola

@@ -1,5 +1,5 @@
-// Examples given as arrays, either in a program's memory or in a safetensors file. This avoids
-// formatting and parsing text, and allows a weight per example.
+// Training examples given as arrays, either in the caller's memory or in a safetensors file. This
+// avoids formatting and parsing text, and allows a weight per example.
 //
 //   length  U32, one per example: its number of entries (pairs of feature and value)
 //   label   F32, one per example
@@ -18,6 +18,7 @@
 
 namespace hemiola {
 
+// A training set and a test set of sparse examples (SparseSplit), with weights.
 struct WeightedExamples : SparseSplit {
   BigArray<float> weight;  // one per training example; empty if all are 1
 
@@ -48,10 +49,11 @@ class ExampleRows {
   uint32_t features() const { return features_; }
   std::span<const float> labels() const { return arrays_.label; }
   std::span<const float> weights() const { return arrays_.weight; }
+  // An upper bound on how many entries for_entries() yields for this row (example).
   size_t max_entries(size_t row) const { return offset_[row + 1] - offset_[row]; }
 
   // Calls take(feature, value) for each entry of a row. In a dense matrix, zeros are skipped except
-  // in columns that have few of them.
+  // in columns where fewer than half of the values are zero.
   template <class Take>
   [[gnu::always_inline]] void for_entries(size_t row, Take&& take) const {
     const uint32_t* const index = arrays_.index.empty() ? nullptr : arrays_.index.data();
@@ -70,11 +72,11 @@ class ExampleRows {
 
  private:
   void check(const std::string& name);
-  void count_dense();
+  void count_dense();  // fills keeps_zeros_, and subtracts the skipped zeros from entries_
 
   ExampleArrays arrays_;
-  std::vector<uint64_t> own_offset_;
-  std::span<const uint64_t> offset_;
+  std::vector<uint64_t> own_offset_;  // storage for offset_, if it had to be computed
+  std::span<const uint64_t> offset_;  // where each row's entries begin, then the end
   std::vector<uint8_t> keeps_zeros_;  // by column of a dense matrix
   size_t entries_ = 0;
   uint32_t features_ = 0;

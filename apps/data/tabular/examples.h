@@ -13,7 +13,7 @@ namespace hemiola {
 // Describes a file's labels and, for a table such as a CSV file, its columns. It is saved with the
 // model as text, so that other files can later be read in the same way.
 struct ExamplesForm {
-  std::vector<std::string> columns;  // TableColumn::form() of each column of a table
+  std::vector<std::string> columns;  // each column's name and kind, such as "age TAB number"
   std::string label;                 // the name of the label's column
   std::string negative, positive;    // the two classes; empty if labels are numeric
 
@@ -25,11 +25,12 @@ struct ExamplesForm {
 
 struct NamedExamples : SparseSplit {  // train and test have the same `features`
   Dictionary names;                   // by feature; empty if features are only numbered
-  // For numeric labels: the mean that was subtracted from them, and their spread around it.
+  // For numeric labels: the mean that was subtracted from them, and their standard deviation.
   double mean = 0, spread = 1;
-  std::string about;  // shown to the user: "; the label is click, 1 against 0"
+  std::string about;  // appended to the data's description: "; the label is click, 1 against 0"
   std::string form;   // ExamplesForm::text()
 
+  // Lists the fields that are saved when the parsed data are cached on disk.
   template <class Fields>  // DataFields (data/cache/data_cache.h)
   void fields(Fields& f) {
     SparseSplit::fields(f);
@@ -46,9 +47,10 @@ void centre_labels(NamedExamples& examples);
 void keep_features(const std::vector<bool>& kept, NamedExamples& examples);
 
 // Feature indices may be as large as 200,000,000, but only those that occur in the training set
-// need a row in the model. If they are far fewer than the largest index, this renumbers them in
-// order, removes the others from the test set, and keeps the original indices as names. Otherwise
-// it does nothing.
+// need a row in the model. If there are more than 2^20 possible indices and at most half of them
+// occur, this renumbers them in order, removes the others from the test set, and keeps the original
+// indices as names. Otherwise it does nothing. `first_index` is the index that the file gives to
+// feature 0.
 void name_sparse_features(NamedExamples& examples, uint32_t first_index);
 
 }  // namespace hemiola

@@ -41,7 +41,7 @@ struct SparseExamples {
   // damaged.
   void check(std::span<const Rows> rows) const;
 
-  template <class Fields>  // DataFields (data/cache/data_cache.h)
+  template <class Fields>  // lists the fields that the disk cache stores (data_cache.h)
   void fields(Fields& f) {
     f.in_parts("offset", offset), f.in_parts("index", index);
     f.in_parts("value", value), f.in_parts("label", label);
@@ -75,15 +75,15 @@ struct LibsvmOptions {
   uint32_t max_index = std::numeric_limits<uint32_t>::max() - 1;
   // If true, labels are classes and become -1 and +1. Otherwise any finite number is kept as it is.
   bool classify = true;
-  // For a test file: the `classes` of its training file, because a file with only one class does
-  // not tell how it spells them. Without this, a lone 1 counts as positive.
+  // For a test file: the `classes` of its training file, because the label 1 is ambiguous in a file
+  // that has no other label. Without this option, it then counts as positive.
   std::optional<Classes> classes;
   // Without a test file, about this share of the examples is held out.
   double hold_out = 0;
   // Lines that cannot be read are counted instead of being an error.
   bool skip_bad = false;
-  // Set for a file to be scored, so that LibsvmFile::skipped records where the file has empty lines
-  // and comments.
+  // Set for a file on which a trained model makes predictions, so that LibsvmFile::skipped records
+  // where the file has empty lines and comments.
   bool to_score = false;
 };
 
@@ -96,9 +96,9 @@ struct LibsvmFile {
   SkippedLines skipped;
 };
 
-// Fills an empty split from a training file and an optional test file. Returns the classes if
-// options.classify is set. Throws Error, naming the file and line, for malformed input or a file
-// without examples.
+// Fills an empty split from a training file and an optional test file. `run` is the parallel for
+// loop that is used for parsing. Returns the classes if options.classify is set. Throws Error,
+// naming the file and line, for malformed input or a file without examples.
 std::optional<Classes> read_libsvm(const std::string& train, const std::string& test,
                                    const LibsvmOptions& options, const Runner& run,
                                    SparseSplit& into);
@@ -114,6 +114,7 @@ struct LibsvmPart : PartLines {
   std::vector<uint32_t> index;
   std::vector<float> value;
   size_t nonzeros = 0;
+  // Whether all values in the chunk are 1.
   bool all_ones = true;
   uint32_t features = 0;
   // Up to three different labels, each with the line (from 1) where it first occurs.

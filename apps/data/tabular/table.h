@@ -15,24 +15,25 @@ struct TableFileOptions {
   ColumnNames columns;  // the setting data.columns, which may name the label's column
   // Lines that cannot be read are counted instead of being an error.
   bool skip_bad = false;
-  TableUse use = TableUse::linear;
+  TableUse use = TableUse::linear;  // the kind of model for which the columns are encoded
   // If true, the label is a class. It becomes -1 or +1 for linear models, and the class's index for
   // neural networks. If false, the label is a number.
   bool classify = true;
   // Without a test file, about this share of the examples is held out.
   double hold_out = 0;
-  // When training continues from an earlier model: its features, so that numeric columns are
-  // encoded with the same knots (the points between which table_plan.h interpolates). May be null.
+  // When training continues from an earlier model: its feature names, so that numeric columns are
+  // encoded with the same knots. Otherwise null. Knots are chosen values of a column; each is a
+  // feature, and a number is interpolated between them (table_plan.h).
   const Dictionary* before = nullptr;
-  // Only for read_table_to_score().
+  // The file is read for predictions with a saved model. Only read_table_to_score() sets this.
   bool to_score = false;
 };
 
-// Fills an empty set from a training file and an optional test file. Features have names such as
-// "age 20", "job=painter" and "review:good" (table_plan.h). Words that occur only in `test` do not
-// become features. A numeric column without knots is a single feature, "age", whose value is NaN
-// where it is missing. Returns the class names of a neural network, in order. Throws Error, naming
-// the file and line.
+// Fills `into`, which must be empty, from a training file and an optional test file. `run` runs
+// tasks, possibly in parallel. Features have names such as "age 20", "job=painter" and
+// "review:good" (table_plan.h). Words that occur only in `test` do not become features. A numeric
+// column without knots is a single feature, "age", whose value is NaN where it is missing. For a
+// neural network it returns the class names, in order. Throws Error, naming the file and line.
 std::vector<std::string> read_table(const std::string& train, const std::string& test,
                                     const TableFileOptions& options, const Runner& run,
                                     NamedExamples& into);

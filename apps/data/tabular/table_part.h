@@ -16,11 +16,11 @@ constexpr float kNoNumber = std::numeric_limits<float>::quiet_NaN();
 
 // How all lines of a file are read.
 struct TableForm {
-  const TablePlan& plan;
+  const TablePlan& plan;  // how each column becomes features
   const TableFileOptions& options;
-  Columns file;
+  Columns file;                 // how the file is delimited
   std::vector<size_t> columns;  // for each column of the file, its index in the TablePlan
-  const Dictionary& names;      // of the features so far
+  const Dictionary& names;      // of the features that exist before this chunk is parsed
 };
 
 // The examples of one chunk. A "word" is a categorical value or a word of a text column.
@@ -30,10 +30,11 @@ struct TablePart : PartLines {
   std::vector<size_t> end;      // by row: where its features end
   std::vector<float> label;     // by row; for a class, its id in `classes`
   Dictionary words, classes;
-  // Positions in `index` that hold an id of `words`, because the word has no feature yet.
+  // Positions in `index` that hold an id of `words`, in place of a feature, because the word is not
+  // yet in TableForm::names.
   std::vector<size_t> new_at;
   std::vector<uint64_t> class_lines;  // the line, from 1, where each class first occurs
-  std::vector<uint64_t> content;      // a hash of each example, if some are held out
+  std::vector<uint64_t> content;      // a hash of each example, if some are held out for testing
 
   void clear() {
     index.clear(), value.clear(), end.clear(), label.clear(), words.clear(), classes.clear();

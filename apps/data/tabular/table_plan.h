@@ -25,8 +25,8 @@
 namespace hemiola {
 
 // The kind of model that the table is encoded for. A neural network (`net`) distinguishes up to
-// kMaxClasses classes, and a linear model two. `plain` is a linear model with a single weight per
-// numeric column, which uses no knots and never treats a number as a category.
+// kMaxClasses classes, and a linear model distinguishes two. `plain` is a linear model with a
+// single weight per numeric column, which uses no knots and never treats a number as a category.
 enum class TableUse : uint8_t { linear, net, plain };
 constexpr size_t kMaxClasses = 256;
 
@@ -63,9 +63,10 @@ struct TablePlan {
   // The file's separator and quoting, the line of its header, and its number of columns.
   Columns file;
   std::vector<TableColumn> columns;
-  size_t label = 0;           // the index of the label in `columns`
-  size_t lines = 0;           // how many lines were examined
-  size_t classes = 0;         // distinct labels if categorical or only two numbers, else 0
+  size_t label = 0;  // the index of the label in `columns`
+  size_t lines = 0;  // how many lines were examined
+  // The number of distinct labels, if they are categories or just two numbers. Otherwise 0.
+  size_t classes = 0;
   bool lines_repeat = false;  // most lines occur more than once
   // The number of features that encode numbers and dates. They are numbered from 0, and the
   // features of categorical values and text follow them.

@@ -29,7 +29,7 @@ struct Documents {
   }
   void end_document() { begin.push_back(tokens.size()); }
 
-  template <class Fields>  // DataFields (data/cache/data_cache.h)
+  template <class Fields>  // lists the fields that the disk cache stores (data_cache.h)
   void fields(Fields& f) {
     f("tokens", tokens), f("begin", begin);
   }
@@ -60,8 +60,9 @@ struct DocumentSet {
   }
 };
 
-// Fills the empty set from the files data.train and data.test. Without a test file, a part of the
-// training documents is held out. Throws Error with file and line.
+// Fills the empty set from the files that the settings data.train and data.test name. `run` is the
+// parallel for loop that is used for parsing. Without a test file, a part of the training documents
+// is held out. Throws Error with file and line.
 void read_documents(const DataOptions& data, const DocumentOptions& options, const Runner& run,
                     DocumentSet& set);
 

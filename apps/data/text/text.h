@@ -21,7 +21,7 @@ struct Corpus {
   BigArray<uint32_t> tokens;         // word ids
   BigArray<uint64_t> sentence_ends;  // offsets in `tokens`, ascending; the last is the end
   Dictionary words;           // most frequent first; equally frequent ones in order of appearance
-  BigArray<uint64_t> counts;  // by word
+  BigArray<uint64_t> counts;  // by word id: how often it occurs
   uint64_t words_read = 0;    // including dropped ones
   // The held-out sentences, in the same form as `tokens` and `sentence_ends`, which exclude them.
   BigArray<uint32_t> held_tokens;
@@ -29,7 +29,7 @@ struct Corpus {
 
   std::string_view word(uint32_t id) const { return words.name(id); }
 
-  template <class Fields>  // DataFields (data/cache/data_cache.h)
+  template <class Fields>  // lists the fields for the cache on disk (data/cache/data_cache.h)
   void fields(Fields& f) {
     f("tokens", tokens), f("sentence_ends", sentence_ends), f("words", words);
     f("counts", counts), f("words_read", words_read);
@@ -51,8 +51,9 @@ struct TextOptions {
 // Appends a sentence, without normalising it, to a corpus that read_text() will later complete.
 void add_sentence(std::string_view words, Corpus& corpus);
 
-// Reads the files in this order as one text into the corpus; each file ends a sentence.
-// Throws Error if a file cannot be read, or if no word is frequent enough.
+// Reads the files in this order as one text into the corpus; the end of a file also ends a
+// sentence. `run` runs tasks, possibly in parallel. Throws Error if a file cannot be read, or if no
+// word is frequent enough.
 void read_text(std::span<const std::string> paths, const TextOptions& options, const Runner& run,
                Corpus& corpus);
 

@@ -19,13 +19,14 @@ struct Analogies {
   uint64_t unknown = 0;                            // skipped questions
 };
 
-// Lines `a b c d`, in sections after a line `: name`. Throws Error with file and line.
+// Reads lines `a b c d` (a is to b as c is to d), in sections that begin with a line `: name`. Each
+// word is returned as its number in `words`. Throws Error with file and line.
 Analogies read_analogies(const std::string& path, const Dictionary& words);
 
 struct Similarities {
   std::string name;  // of the file, shortened: "ws353" for "EN-WS-353-ALL.txt"
   std::vector<std::array<uint32_t, 2>> pairs;
-  std::vector<float> scores;  // by pair
+  std::vector<float> scores;  // by pair: the similarity according to the benchmark
   uint64_t unknown = 0;       // skipped pairs
 };
 

@@ -27,10 +27,12 @@ class CountTask final : public Task {
   explicit CountTask(const CountOptions& options);
 
   std::vector<TableSpec> tables() const override;
+  // Divides the examples into blocks.
   BlockPlan plan(uint32_t workers) const override;
   LossSum train(const Work& work, Parameters& params) const override;
 
   // Metrics: how far the counts of both tables are below, and above, epochs x examples.
+  // Workers evaluate these parts separately, and metrics() gets the total of their `sums`.
   uint32_t evaluation_parts() const override { return kParts; }
   size_t metric_sums() const override { return 2; }
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
@@ -39,6 +41,7 @@ class CountTask final : public Task {
  private:
   static constexpr uint32_t kParts = 16;
 
+  // Adds to `sums` how far the counts in these rows are below and above expected().
   void compare(TableId table, std::span<const Key> keys, Parameters& params,
                std::span<double> sums) const;
   double expected(TableId table, Key key) const;

@@ -1,5 +1,5 @@
-// Makes batches of images for a net: normalised, and optionally augmented by random shifts and
-// flips.
+// Makes batches of images for a neural network: normalised, and optionally augmented by random
+// shifts and flips.
 #pragma once
 
 #include <cstdint>
@@ -44,13 +44,15 @@ class DenseBatches final : public DenseExamples {
     bool flip = false;
   };
   Moved moved_by(uint64_t seed) const;
+  // Writes an image to position i of the batch `to`. `seed` determines its augmentation; without
+  // one it is only normalised.
   void put(size_t image, std::optional<uint64_t> seed, size_t i,
            const DensePlanes& to) const override;
 
   DenseImages images_;
   DenseImageShape shape_;
   DenseAugmentation change_;
-  std::vector<float> mean_, scale_;  // for one row of pixels
+  std::vector<float> mean_, scale_;  // for one row of pixels; a scale is 1 / deviation
   const DenseKernels& kernels_;
 };
 

@@ -1,5 +1,5 @@
-// A convolution with relu and pooling. It handles one image after the other, so that the data
-// between two matrix products stay in a core's cache.
+// A convolutional layer with ReLU and 2x2 max pooling. It handles one image after the other, so
+// that the data between two matrix products stay in a core's cache.
 #pragma once
 
 #include "models/dense/layer.h"
@@ -10,6 +10,7 @@ class DenseConv : public DenseLayerOp {
  public:
   DenseConv(const DenseLayer& layer, const DenseKernels& kernels);
 
+  // DensePlanes hold a batch of `n` images, and RowPlaces the addresses of the weight rows.
   void forward(const RowPlaces& weights, const DensePlanes& in, const DensePlanes& out,
                size_t n) override;
   void backward(const RowPlaces& weights, const DensePlanes& in, const DensePlanes& out,
@@ -24,13 +25,15 @@ class DenseConv : public DenseLayerOp {
   DenseLayer layer_;
   const DenseKernels& kernels_;
   size_t inputs_, outputs_, pixels_;
-  // Offsets within an image: of each pixel's patch, and of the values in a patch. Both for the
-  // input, and for the gradient of the filters' outputs.
+  // A pixel's *patch* is the window that a filter covers there. at_* has the offset of each patch
+  // within an image, and patch_* the offsets of the values within a patch. *_in_ is for the input,
+  // and *_sums_ for d_sums_.
   std::vector<uint32_t> at_in_, patch_in_, at_sums_, patch_sums_;
   Arena<float> sums_;              // the filters' outputs, for one image
   DensePlanes d_sums_;             // their gradient, surrounded by zeros
   std::vector<float*> d_sums_at_;  // where each pixel of d_sums_ is
   std::vector<uint8_t> which_;     // for the batch: which of four pixels was the largest
+  // The packed forms of the filters, the rotated filters and d_sums_; the gradient of the filters.
   Arena<float> packed_, rotated_, packed_sums_, gradient_;
 };
 

@@ -20,12 +20,12 @@
 namespace hemiola {
 
 struct DenseOptions {
-  std::vector<uint32_t> filters;  // of the convolutions
-  std::vector<uint32_t> hidden;   // outputs of the full layers except the last
+  std::vector<uint32_t> filters;  // output channels of each convolutional layer
+  std::vector<uint32_t> hidden;   // outputs of each fully connected layer except the last
   Optimizer optimizer = Optimizer::sgd;
   float momentum = 0;  // for sgd
   bool nesterov = false;
-  float rate = 0;  // 0: usual_rate()
+  float rate = 0;  // the learning rate; 0: usual_rate()
   RateSchedule schedule;
   float l2 = 0;       // weight decay, also for biases
   float clip = 0;     // the largest norm of a step's gradient; 0: no clipping
@@ -33,8 +33,8 @@ struct DenseOptions {
   uint32_t batch = 64;
   DenseAugmentation change;  // the augmentation of training images
   // A block is a part of the examples that is assigned to one worker.
-  uint32_t workers = 1;  // this many blocks can be trained at the same time
-  Parallelism parallelism;
+  uint32_t workers = 1;     // this many blocks can be trained at the same time
+  Parallelism parallelism;  // how the workers share what they learn
   uint64_t seed = 1;
 
   float usual_rate() const {
@@ -49,7 +49,8 @@ struct DenseData {
   uint32_t classes = 0;
 };
 
-// The training input of a net, whether it came from images, tabular data or sparse examples.
+// The training input of a neural network, whether it came from images, tabular data or sparse
+// examples.
 struct DenseInput {
   std::unique_ptr<const DenseExamples> train, test;
   DenseImageShape shape;  // tabular data: one pixel with a channel for each feature
@@ -58,13 +59,15 @@ struct DenseInput {
   // need it: `facts` are named numbers, and `known` is free text.
   std::map<std::string, double> facts;
   std::string known;
-  std::vector<RowKind> rows;  // of the first table; empty: they do not depend on the data
+  // What the rows of the first table stand for. Empty if they do not depend on the data.
+  std::vector<RowKind> rows;
 };
 
 // Computes accuracy and log_loss from three sums: the correct predictions, the losses and the
 // examples. Returns none if there are no examples.
 std::vector<Metric> dense_metrics(std::span<const double> sums);
 
+// Implements Task, the interface through which a model is trained and evaluated (models/task.h).
 class DenseTask : public Task {
  public:
   // Throws Error for impossible data or settings.
@@ -75,18 +78,20 @@ class DenseTask : public Task {
   // The numbers that are saved with the model: height, width, channels, classes and convolutions.
   // For images there are also mean_C and deviation_C, which normalise the bytes of channel C.
   std::map<std::string, double> facts() const override;
+  // Writes the text that is saved with the model.
   void known(const std::function<void(std::string_view)>& write) const override {
     if (!input_.known.empty()) write(input_.known);
   }
   std::vector<std::vector<RowKind>> row_kinds() const override { return {input_.rows}; }
-  // Depends on DenseOptions::workers, not on the argument.
+  // Divides the examples into blocks, for DenseOptions::workers workers. The argument is ignored.
   BlockPlan plan(uint32_t workers) const override;
   // The loss is the cross-entropy. Throws Error if it is no longer finite.
   LossSum train(const Work& work, Parameters& params) const override;
 
-  double baseline_loss() const override;
-  MergePlan merge_plan() const override;
+  double baseline_loss() const override;  // the loss of uniform guessing: log(classes)
+  MergePlan merge_plan() const override;  // how nodes combine their updates in local SGD
 
+  // Evaluation is split into parts, each of which adds to the three sums of dense_metrics().
   uint32_t evaluation_parts() const override;
   size_t metric_sums() const override { return 3; }
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;

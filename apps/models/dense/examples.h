@@ -18,7 +18,8 @@ class DenseExamples {
 
   size_t size() const { return labels_.size(); }
 
-  // Writes examples first .. first + labels.size() - 1, in stored order, to `to` and `labels`.
+  // Writes examples first .. first + labels.size() - 1, in stored order, to `to` (the input images
+  // of a batch) and `labels`.
   void fill(size_t first, std::span<uint8_t> labels, const DensePlanes& to) const;
 
   // The same in the epoch's shuffled order, with augmentation.

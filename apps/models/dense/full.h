@@ -1,4 +1,6 @@
-// A fully connected layer: out = relu(in times weights + bias).
+// A fully connected layer: out = in * weights + bias, optionally followed by ReLU. layer.h
+// describes the methods. They work on a batch of `n` examples, whose activations are in
+// DensePlanes; `d_out` and `d_in` are the gradients of `out` and `in`.
 #pragma once
 
 #include "models/dense/layer.h"
@@ -14,11 +16,14 @@ class DenseFull : public DenseLayerOp {
   void backward(const RowPlaces& weights, const DensePlanes& in, const DensePlanes& out,
                 float* d_out, float* d_in, size_t n, float scale) override;
   float* gradient() override;
-  // REQUIRES: weights.at is null, which means that the rows are evenly spaced in one array.
+  // Like backward(), but adds `scale` times the gradient directly to the weights. REQUIRES:
+  // weights.at is null, which means that the rows are evenly spaced in one array.
   bool backward_in_place(const RowPlaces& weights, const DensePlanes& in, const DensePlanes& out,
                          float* d_out, float* d_in, size_t n, float scale) override;
 
  private:
+  // The backward pass. It writes `scale` times the gradient of the weights to `to`, whose rows are
+  // `ld` floats apart, or adds it if `add` is set.
   void backward_to(const RowPlaces& weights, const DensePlanes& in, const DensePlanes& out,
                    float* d_out, float* d_in, size_t n, float scale, float* to, size_t ld,
                    bool add);
@@ -27,9 +32,10 @@ class DenseFull : public DenseLayerOp {
   const DenseKernels& kernels_;
   size_t inputs_, outputs_;
   std::vector<uint32_t> each_;            // 0, 1, 2, ...
-  std::vector<uint32_t> by_in_, by_out_;  // where each example of the batch begins
-  Arena<float> packed_;                   // weights, then their transpose, then d_out
-  Arena<float> gradient_;                 // allocated when first needed
+  std::vector<uint32_t> by_in_, by_out_;  // the offset of each example in `in` and in `out`
+  // Scratch space for one operand of a matrix product, in the layout that the kernel needs.
+  Arena<float> packed_;    // holds in turn the weights, their transpose and d_out
+  Arena<float> gradient_;  // allocated when first needed
 };
 
 }  // namespace hemiola

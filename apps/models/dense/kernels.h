@@ -3,8 +3,8 @@
 //
 // In a matrix product the left factor may be scattered in memory (DenseCells), and the right one is
 // *packed*, which means copied into the order in which the product reads it. So a convolution
-// multiplies the image itself, without copying its patches. No inline functions here, see
-// kernels/vec_kernels.h.
+// multiplies the image itself, without copying its patches. This header must have no ordinary
+// inline functions, because it is compiled for several instruction sets (kernels/vec_kernels.h).
 #pragma once
 
 #include <cstddef>
@@ -30,7 +30,9 @@ struct DenseStep {
   Kind kind = Kind::sgd;
   float rate = 0;
   float momentum = 0;
-  float l2 = 0;      // weight decay, added to the gradient; adam: times the learning rate
+  // Weight decay. It is added to the gradient, except that Adam applies it directly to the values,
+  // multiplied by the learning rate.
+  float l2 = 0;
   float shrink = 1;  // factor on the gradient
 };
 
@@ -50,10 +52,11 @@ constexpr size_t kDenseWidest = 16;
 }
 
 struct DenseKernels {
-  static const DenseKernels plain, baseline, avx2, avx512;  // kernels/vec.h
+  static const DenseKernels plain, baseline, avx2, avx512;  // `baseline` runs on any CPU
 
-  // Packs rows 0 .. k-1 with n columns as the right factor of a product. `packed` has room for k
-  // times n floats, with n rounded up to kDenseWidest, and is aligned to 64 bytes.
+  // Packs rows 0 .. k-1 with n columns as the right factor of a product. `rows` gives the address
+  // of each row. `packed` has room for k times n floats, with n rounded up to kDenseWidest, and is
+  // aligned to 64 bytes.
   void (*pack)(const RowPlaces& rows, size_t k, size_t n, float* packed);
 
   // Packs the transpose of rows 0 .. n-1, columns 0 .. depth-1: column i becomes row first + i of
@@ -86,7 +89,7 @@ struct DenseKernels {
 
   // Max pooling, bias and relu: to = max(0, bias + the largest of 2 x 2 pixels). `top` and `bottom`
   // are rows of 2 * pixels pixels with n values each. `which` is the place of the first largest
-  // value: 0 and 1 in `top`, 2 and 3 in `bottom`; 4: the result is 0.
+  // value: 0 and 1 in `top`, 2 and 3 in `bottom`. It is 4 where relu has made the output 0.
   void (*pool)(const float* top, const float* bottom, size_t pixels, size_t n, const float* bias,
                float* to, uint8_t* which);
 

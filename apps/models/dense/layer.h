@@ -50,7 +50,8 @@ class DenseLayerOp {
  public:
   virtual ~DenseLayerOp() = default;
 
-  // `weights` are the layer's rows, with the bias last. `in` has around_of(layer) pixels of zeros.
+  // `weights` locates the layer's rows of parameters: one for each input, then the biases. `in` has
+  // around_of(layer) pixels of zeros.
   virtual void forward(const RowPlaces& weights, const DensePlanes& in, const DensePlanes& out,
                        size_t n) = 0;
 

@@ -1,5 +1,5 @@
-// The forward and backward pass of a net for one batch: class scores, the softmax cross-entropy
-// loss, and the gradients of all weights.
+// The forward and backward pass of a neural network for one batch: class scores, the softmax
+// cross-entropy loss, and the gradients of all weights.
 //
 // Thread safety: belongs to one worker. The constructor and the first use allocate all memory.
 #pragma once
@@ -12,12 +12,12 @@
 
 namespace hemiola {
 
-// Hidden fully connected layers drop this share of their outputs, and scale the others up to
-// compensate. Which are dropped is a pure function of the seed and the example's position.
+// Hidden fully connected layers drop the fraction `share` of their outputs, and scale the others up
+// to compensate. Which are dropped is a pure function of the seed and the example's position.
 struct DenseDropout {
   float share = 0;
   uint64_t seed = 0;
-  size_t first = 0;  // the place of the batch's first example
+  size_t first = 0;  // the position of the batch's first example
 };
 
 class DenseNet {
@@ -27,9 +27,10 @@ class DenseNet {
   // Put the batch's images here, row by row.
   const DensePlanes& input() const { return planes_.front(); }
 
-  // Computes the scores of n examples. `weights` has the rows of each layer. backward() applies the
-  // same dropout.
+  // Computes the scores of n examples. weights[l] has the addresses of the rows of layer l's weight
+  // matrix. backward() applies the same dropout.
   void forward(std::span<const RowPlaces> weights, size_t n, const DenseDropout& dropout = {});
+  // After forward(): the score of each class for example i.
   std::span<const float> scores(size_t i) const {
     return {planes_.back().begin(i), planes_.back().image()};
   }
@@ -40,7 +41,8 @@ class DenseNet {
   };
   Outcome outcome(std::span<const uint8_t> labels) const;
 
-  // After forward() with these examples: outcome(), and the gradients of the mean loss.
+  // Computes the gradients of the mean loss, and returns what outcome() does. Call it after
+  // forward() with the same examples.
   Outcome backward(std::span<const RowPlaces> weights, std::span<const uint8_t> labels);
   // The same, but layers that support it apply an SGD step with the learning rate `rate` directly
   // to their weights, and moved[l] is set for them. REQUIRES: every weights[l].at is null, which
@@ -54,6 +56,7 @@ class DenseNet {
   float gradient_length() const;
 
  private:
+  // Computes the outcome, and the gradient of the loss with respect to the scores.
   Outcome begin_backward(std::span<const uint8_t> labels);
   // Applies dropout to x, which is the output of layer l for n examples, or its gradient.
   void drop(size_t l, float* x, size_t n) const;
@@ -62,7 +65,7 @@ class DenseNet {
   DenseDropout dropout_;  // of the last forward()
   std::vector<std::unique_ptr<DenseLayerOp>> ops_;
   std::vector<DensePlanes> planes_;  // the input, what is between layers, and the output
-  std::vector<Arena<float>> d_;      // gradients of all but the first; allocated by backward()
+  std::vector<Arena<float>> d_;      // gradients of planes_[1..]; allocated by backward()
 };
 
 }  // namespace hemiola

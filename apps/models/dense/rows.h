@@ -1,5 +1,5 @@
-// Gives access to the weights of all layers, whether they are local or must be fetched, and updates
-// them.
+// Gives access to the weights of all layers of a neural network, whether they are on this node or
+// must be fetched from others, and updates them.
 #pragma once
 
 #include <span>
@@ -19,14 +19,15 @@ class DenseRows {
   // Tells the engine that the next `steps` steps need all rows, so that it can fetch them early.
   void prefetch(uint32_t steps);
 
-  // The rows for one step.
+  // For each layer, the addresses of its rows, valid for one training step.
   std::span<const RowPlaces> fetch(Access access);
 
   // Whether all rows are on this node and need no latches (the locks of single rows), so that a
   // matrix product may update them in place.
   bool plain() const { return plain_; }
 
-  // Updates layer l by its gradient, which has rows of `outputs` floats.
+  // Updates layer l by its gradient, which has a row for each weight row, with one float for each
+  // output of the layer.
   void update(size_t l, const float* gradient, const DenseKernels& kernels,
               const DenseStep& step) const;
 
@@ -34,7 +35,7 @@ class DenseRows {
   struct Fetched {
     TableId table;
     std::vector<Key> keys;
-    std::vector<float*> at;
+    std::vector<float*> at;  // the address of each key's row
   };
 
   const std::vector<DenseLayer>& layers_;

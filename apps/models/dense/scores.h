@@ -1,4 +1,5 @@
-// Classifies the examples of a file with a saved net.
+// Classifies the examples of a file with a saved neural network. ScoreRequest names the file and
+// receives the output.
 #pragma once
 
 #include "data/tabular/libsvm.h"

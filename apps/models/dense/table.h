@@ -12,19 +12,20 @@
 
 namespace hemiola {
 
+// The training and test examples, with the names of the classes and the class of each example.
 struct DenseTable : NamedExamples {
   Dictionary classes;
   BigArray<uint8_t> train_class, test_class;  // by example
 
-  template <class Fields>  // DataFields (data/cache/data_cache.h)
+  template <class Fields>  // lists the fields for the cache on disk (data/cache/data_cache.h)
   void fields(Fields& f) {
     NamedExamples::fields(f);
     f("classes", classes), f("train_class", train_class), f("test_class", test_class);
   }
 };
 
-// Reads the data into `into`, which must be empty. Throws Error with file and line, and for more
-// inputs than a net can have.
+// Reads the data into `into`, which must be empty. `run` runs tasks, possibly in parallel. Throws
+// Error with file and line, and for more inputs than a net can have.
 void read_dense_table(const DataOptions& data, const LibsvmOptions& libsvm, const Runner& run,
                       DenseTable& into);
 
@@ -45,7 +46,7 @@ struct DenseColumns {
   std::string text() const;
 };
 
-// Supplies normalised batches of such examples.
+// Fills the batches of a net with normalised sparse examples.
 class DenseRecords final : public DenseExamples {
  public:
   // `examples` and `classes` must outlive this. Features that `columns` does not have are ignored.
@@ -53,14 +54,16 @@ class DenseRecords final : public DenseExamples {
                const DenseColumns& columns);
 
  private:
+  // Writes an example to position i of the batch `to`. `seed` is only for augmenting images.
   void put(size_t example, std::optional<uint64_t> seed, size_t i,
            const DensePlanes& to) const override;
 
   const SparseExamples& examples_;
-  std::vector<float> mean_, scale_, zeros_;  // zeros_: what 0 becomes
+  // By input: its mean, 1 / its deviation, and the result of normalising the value 0.
+  std::vector<float> mean_, scale_, zeros_;
 };
 
-// `table` must outlive the result.
+// Presents the table as the data on which a net is trained. `table` must outlive the result.
 DenseInput input_of(const DenseTable& table);
 
 }  // namespace hemiola

@@ -1,6 +1,7 @@
-// Trains on one batch of triples. Each triple gives two *questions*, (head, relation, ?) and (?,
-// relation, tail). This computes their vectors and their loss, and updates the rows. A *slot* is
-// the position of a row among the distinct rows of the batch (rows.h).
+// Trains knowledge-graph embeddings on one batch of triples. Each triple gives two *questions*,
+// (head, relation, ?) and (?, relation, tail). A trainer computes a vector and a loss for each
+// question, and updates the rows (embeddings) of the entities and relations. A *slot* is the
+// position of a row among the distinct rows of the batch (rows.h).
 #pragma once
 
 #include <span>
@@ -15,11 +16,15 @@ namespace hemiola {
 
 struct KgeBatch {
   std::span<const KgeTriple> triples;
-  std::span<const Key> negatives;  // shared: one set; own: for each triple tails, then heads
+  // The negative samples. For KgeShared they are one set for the whole batch. For KgeOwn each
+  // triple has its own: false tails, then false heads.
+  std::span<const Key> negatives;
   float rate = 0;
-  uint64_t seed = 0;                      // for dropout
-  std::span<const HotRowWarmup> warmups;  // for each table, or empty
-  uint64_t step = 1;                      // of the run, over all workers
+  uint64_t seed = 0;  // for dropout
+  // For each table, factors that lower the early learning rate of frequently used rows. May be
+  // empty.
+  std::span<const HotRowWarmup> warmups;
+  uint64_t step = 1;  // counted over the whole run and all workers
 
   float rate_of(TableId table, Key key) const {
     return warmups.empty() ? rate : rate * warmups[table.value].at(key, step);
@@ -39,16 +44,18 @@ class KgeTrainer {
   virtual double train(const KgeBatch& batch, Parameters& params) = 0;
 
  protected:
-  // Returns the loss of one question, and replaces each score by the derivative of the loss with
-  // respect to it.
+  // Returns the loss of one question from the `scores` of its n negatives and the score of its true
+  // answer (`positive`), and replaces each score by the derivative of the loss with respect to it.
   float loss(float* scores, size_t n, float* positive) const;
-  // The update parameters for the rows of a table, before the penalties are weighted by the uses of
-  // a row.
+  // The update parameters for the rows of a table, before the penalties are weighted by how often
+  // the batch uses a row.
   KgeUpdate update_of(TableId table, float rate) const;
-  // Puts the batch's relations into spread form (see KgeShape::spread), by slot.
+  // Puts the batch's relations into *spread form*, by slot. That form differs from the stored row
+  // only for RotatE, whose angles become complex numbers.
   void spread(const KgeRows& relations);
   const float* relation(const KgeRows& relations, size_t slot) const;
-  // A gradient step for the relations. `d` has their gradients by slot, in spread form.
+  // A gradient step for the relations. `d` has their gradients by slot, in spread form and `ld`
+  // floats apart. `latches` are the locks of single rows.
   void update_relations(const KgeRows& relations, const KgeBatch& batch, float* d, size_t ld,
                         Latches& latches);
 

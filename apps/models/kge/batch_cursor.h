@@ -1,7 +1,8 @@
-// Iterates over the batches of a block of triples, which is the part of the data that a worker is
-// assigned at once. It prefetches the rows and requests the negatives (randomly drawn wrong
-// answers) of each batch several steps before they are needed, and near the end of a block it does
-// so for the worker's next block.
+// Iterates over the batches of a block of (head, relation, tail) triples, for knowledge graph
+// embedding (KGE). A block is the part of the data that a worker is assigned at once. The cursor
+// prefetches the embedding rows and requests the negatives (randomly drawn wrong answers) of each
+// batch several steps before they are needed, and near the end of a block it does so for the
+// worker's next block.
 #pragma once
 
 #include <algorithm>
@@ -33,9 +34,10 @@ struct KgeCut {
 
 class KgeBatchCursor {
  public:
+  // `work` names the epoch, the block and the worker's next block. `params` gives access to rows.
   KgeBatchCursor(const KgeCut& cut, const TripleSpans& train, const KgeShape& shape,
                  const KgeOptions& options, const Work& work, Parameters& params);
-  // Stores the samples that were requested for the next block in Parameters::next_block_samples.
+  // Stores the negatives that were requested for the next block in Parameters::next_block_samples.
   ~KgeBatchCursor();
   KgeBatchCursor(const KgeBatchCursor&) = delete;
   KgeBatchCursor& operator=(const KgeBatchCursor&) = delete;
@@ -48,9 +50,11 @@ class KgeBatchCursor {
   std::span<const Key> begin(uint32_t number);
 
  private:
+  // Takes over the negatives that the previous cursor requested, if they are for this block.
   void adopt_prepared_samples(const Work& work);
+  // Prefetches the rows and requests the negatives of a batch that is `distance` steps ahead.
   void announce(uint32_t number, uint32_t distance);
-  uint32_t draws(uint32_t triples) const;
+  uint32_t draws(uint32_t triples) const;  // the number of negatives for so many triples
 
   const KgeCut cut_;
   const KgeShape& shape_;
@@ -58,9 +62,9 @@ class KgeBatchCursor {
   const Work work_;
   Parameters& params_;
   std::vector<KgeTriple> triples_;  // the block's, then those of the next block's first batches
-  uint32_t own_batches_;
-  std::vector<size_t> ends_;                    // where each batch ends in triples_
-  std::vector<Parameters::Samples> announced_;  // by batch
+  uint32_t own_batches_;            // the number of batches in this block
+  std::vector<size_t> ends_;        // where each batch ends in triples_
+  std::vector<Parameters::Samples> announced_;  // the request for each batch's negatives
   std::vector<Key> negatives_, keys_;
 };
 

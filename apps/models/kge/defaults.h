@@ -1,4 +1,4 @@
-// The settings of a knowledge graph that the user has left on "auto".
+// Chooses the settings of a knowledge graph embedding (KGE) model that the user has left on "auto".
 //
 // No single set of values suits all graphs. A sparse graph, which says little about each entity,
 // overfits unless it is regularised strongly, while a dense one has many plausible answers to each
@@ -38,10 +38,11 @@ class KgeDefaults {
     std::string name() const { return number_text(value); }
   };
 
-  // Declares model.negatives, model.n3 and model.dropout. The other two settings, model.dim and
-  // train.learning_rate, are "auto" while they are 0 in KgeOptions.
+  // Declares model.negatives, model.n3 (the weight of the N3 penalty) and model.dropout. The other
+  // two settings, model.dim and train.learning_rate, are "auto" while they are 0 in KgeOptions.
   void declare(Settings& settings);
 
+  // Whether `key` is one of these five settings.
   static bool covers(std::string_view key);
 
   // Completes `options`, and returns the values of the settings that were "auto". `resumed` has the

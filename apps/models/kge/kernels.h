@@ -1,5 +1,5 @@
-// The inner loops of knowledge-graph embeddings, for each instruction set. No inline functions
-// here, see kernels/vec_kernels.h.
+// The inner loops of knowledge-graph embeddings, for each instruction set. This header must not
+// have inline functions; kernels/vec_kernels.h explains why.
 //
 // A *question*, such as (head, relation, ?), is a vector q, and an *answer* is an entity. The score
 // of an answer e is q.e, or minus the distance of q and e. Rows of complex numbers have all real
@@ -18,24 +18,27 @@ enum class KgeMatch : unsigned char {
 };
 
 struct KgeLossStep {
-  float margin = 0;
-  float temperature = 0;
+  float margin = 0;       // is added to a score before the sigmoid
+  float temperature = 0;  // self_adversarial weights negatives by softmax(temperature * score)
 };
 
+// The parameters of one optimiser step on a row.
 struct KgeUpdate {
-  size_t values = 0;  // floats before AdaGrad's state, which has as many, or 1 with by_row
+  size_t values = 0;  // the row's floats, without AdaGrad's state, which follows them
   bool adagrad = false;
-  bool by_row = false;
+  bool by_row = false;   // AdaGrad keeps one sum for the row instead of one for each value
   bool complex = false;  // for n3: the values are complex numbers
-  float rate = 0;
-  float l2 = 0;  // weights of the penalties, times how often the row is in the batch
+  float rate = 0;        // the learning rate
+  // The weights of the L2 penalty and of the N3 penalty (the sum of cubed magnitudes), multiplied
+  // by how often the row occurs in the batch.
+  float l2 = 0;
   float n3 = 0;
 };
 
 // Rows of matrices are `ld` floats apart. A packed matrix has panels of `panel` columns; each panel
 // has its k rows one after the other. The last one is padded with zeros.
 struct KgeKernels {
-  static const KgeKernels plain, baseline, avx2, avx512;  // kernels/vec.h
+  static const KgeKernels plain, baseline, avx2, avx512;  // kernels/vec.h selects one
 
   size_t panel = 0;
 
@@ -68,25 +71,29 @@ struct KgeKernels {
 
   // For l2: computes scores from the answers' dot products with q, and from squared lengths.
   void (*from_dots)(float* scores, size_t n, float q_square, const float* squares) = nullptr;
-  // For l2: w /= distance. Returns the sum of w.
+  // For l2: divides each w[j] by its distance, which is -scores[j]. Returns the sum of w.
   float (*by_distance)(float* w, const float* scores, size_t n) = nullptr;
 
-  // The losses of one question. Each returns the loss, and replaces the scores by the derivatives
-  // of the loss. A score of kKgeNoScore marks a negative to skip, whose derivative is 0. REQUIRES:
-  // n > 0.
+  // The losses of one question. `positive` is the score of its true answer, and `scores` are those
+  // of n negatives (wrong answers). Each returns the loss, and replaces the scores by the
+  // derivatives of the loss. A score of kKgeNoScore marks a negative to skip, whose derivative is
+  // 0. REQUIRES: n > 0.
   float (*softmax)(float* scores, size_t n, float* positive, const KgeLossStep& step) = nullptr;
   float (*logistic)(float* scores, size_t n, float* positive, const KgeLossStep& step) = nullptr;
   float (*self_adversarial)(float* scores, size_t n, float* positive,
                             const KgeLossStep& step) = nullptr;
 
-  // out = a b for n complex numbers, or out += a b with `add`; `conjugate`: of b.
+  // out = a b for n complex numbers, or out += a b with `add`. With `conjugate` it uses the complex
+  // conjugate of b.
   void (*complex_product)(float* out, const float* a, const float* b, size_t n, bool conjugate,
                           bool add) = nullptr;
+  // The same for real numbers.
   void (*product)(float* out, const float* a, const float* b, size_t n, bool add) = nullptr;
   // out: n cosines, then n sines.
   void (*cos_sin)(float* out, const float* phases, size_t n) = nullptr;
 
-  // Adds the gradients of the penalties to g, then steps: changes the row and g.
+  // Adds the gradients of the penalties to the gradient g, and then applies an optimiser step to
+  // the row. It overwrites g.
   void (*update)(float* row, float* g, const KgeUpdate& step) = nullptr;
 
   // Counts the scores above `than`, and those equal to it.

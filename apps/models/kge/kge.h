@@ -12,8 +12,8 @@
 //   transe    -|h + r - t|          Bordes et al., Translating Embeddings (NIPS 2013)
 //   rotate    -|h o r - t|, |r| = 1 Sun et al., RotatE (ICLR 2019)
 //
-// Table 0, "entities", and table 1, "relations": a row has its values, then the optimiser's state.
-// There is one sampler, which draws entities uniformly.
+// The parameters are in table 0, "entities", and table 1, "relations". A row holds an embedding,
+// then the optimiser's state. Negatives are drawn uniformly from all entities.
 #pragma once
 
 #include <cstdint>
@@ -29,8 +29,8 @@
 
 namespace hemiola {
 
-class KgeFilter;
-struct KgeCut;
+class KgeFilter;  // the known true answers of questions
+struct KgeCut;    // how an epoch is divided into blocks and batches
 struct KgeKernels;
 struct KgeShape;
 
@@ -56,14 +56,15 @@ enum class KgeLoss : uint8_t {
 };
 
 // Whether questions share their negative samples. Besides the sampled ones, each question has one
-// more negative: its own entity, which would often score best but is hardly ever the answer.
+// more negative: the entity that it gives (h or t), which would often score best but is hardly ever
+// the answer.
 enum class KgeSharing : uint8_t {
   shared,  // one set of negatives for all questions of a batch: allows matrix products
   own      // a set for each question
 };
 
-// AdaGrad stores a sum of squared gradients for each value, or their mean for each row, which needs
-// half the memory and traffic.
+// AdaGrad stores a sum of squared gradients for each value, or only their mean for each row. The
+// latter needs half the memory and traffic.
 enum class KgeState : uint8_t { value, row };
 
 struct KgeOptions {
@@ -71,8 +72,8 @@ struct KgeOptions {
   // Floats in a row, or complex numbers of 2 floats for complex and rotate. A relation of rescal
   // has dim * dim.
   uint32_t dim = 128;
-  uint32_t norm = 1;        // for transe and rotate: 1 (rotate: the sum of moduli) or 2
-  bool reciprocal = false;  // questions about heads have relations of their own
+  uint32_t norm = 1;        // transe, rotate: the L1 norm (1) or the L2 norm (2)
+  bool reciprocal = false;  // (?, r, t) is asked as (t, r', ?), with a separate row for r'
 
   KgeLoss loss = KgeLoss::softmax;
   float margin = 9;           // self_adversarial: added to every score
@@ -88,11 +89,13 @@ struct KgeOptions {
   KgeState state = KgeState::value;
   float rate = 0;  // 0: usual_rate()
   RateSchedule schedule;
-  uint32_t batch = 512;    // triples in a step
-  uint32_t block = 0;      // steps in a block; 0: at most 16, fewer for small data
-  float init_scale = 0;    // deviation of the normal initial values; 0: depends on the scorer
-  uint32_t lookahead = 4;  // rows and negatives are prefetched this many steps ahead
-  Parallelism parallelism;
+  uint32_t batch = 512;  // triples in a step
+  // Steps in a block, the unit of work that a worker is assigned. 0 chooses 16, or fewer for small
+  // data.
+  uint32_t block = 0;
+  float init_scale = 0;     // deviation of the normal initial values; 0: depends on the scorer
+  uint32_t lookahead = 4;   // rows and negatives are prefetched this many steps ahead
+  Parallelism parallelism;  // how the workers share what they learn
   uint64_t seed = 1;
 
   bool evaluate_test = true;    // metrics mrr, hits1, hits3, hits10
@@ -101,6 +104,7 @@ struct KgeOptions {
   float usual_rate() const { return optimizer == Optimizer::adagrad ? 0.1f : 0.01f; }
 };
 
+// The model with its data, as the trainer runs it. models/task.h explains the overridden methods.
 class KgeTask : public Task {
  public:
   // Throws Error for an id out of range or an impossible setting.
@@ -119,8 +123,8 @@ class KgeTask : public Task {
   // longer finite.
   LossSum train(const Work& work, Parameters& params) const override;
 
-  // Ranks the answers to (h, r, ?) and (?, r, t) among all entities, without other known answers
-  // from train, valid and test. Entities with equal scores share their mean rank.
+  // Ranks the answers to (h, r, ?) and (?, r, t) among all entities except the other true answers
+  // in train, valid and test. Entities with equal scores share their mean rank.
   uint32_t evaluation_parts() const override;
   size_t metric_sums() const override;
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
@@ -132,14 +136,16 @@ class KgeTask : public Task {
   std::vector<float> uses_of_rows(TableId table, float initial = 0) const;
   // How many steps all workers together have taken when this worker ends a batch of its block.
   uint64_t steps_until(const Work& work, uint32_t batch) const;
-  uint32_t parts_of(const TripleSpans& spans) const;
+  uint32_t parts_of(const TripleSpans& spans) const;  // the units of work that evaluate them
 
   KgeData data_;
   KgeOptions options_;
   std::unique_ptr<const KgeShape> shape_;
   std::unique_ptr<const KgeFilter> filter_;
   const KgeKernels& kernels_;
-  std::vector<HotRowWarmup> warmups_;  // for each table, or empty
+  // For each table, factors that lower the early learning rate of frequently used rows. May be
+  // empty.
+  std::vector<HotRowWarmup> warmups_;
 };
 
 }  // namespace hemiola

@@ -1,9 +1,11 @@
-// The triples that a graph was trained and evaluated with, as they are saved with its model.
+// The (head, relation, tail) triples that a knowledge graph embedding was trained and evaluated
+// with, as they are saved with its model.
 //
-// `predict --new` and filtered ranks must leave known triples out. The manifest names the files
-// that they came from, but a saved model must not make its reader open files outside its folder. So
-// the model carries the triples itself, in known.txt: a line "HEAD RELATION TAIL" of row numbers
-// for each triple of data.train, then an empty line, then those of data.valid and data.test.
+// `hemiola predict --new`, which proposes only new triples, and filtered ranking must leave known
+// triples out. The model's saved settings name the files that the triples came from, but a saved
+// model must not make its reader open files outside its folder. So the model carries the triples
+// itself, in known.txt: a line "HEAD RELATION TAIL" of row numbers for each triple of data.train,
+// then an empty line, then those of data.valid and data.test.
 #pragma once
 
 #include <functional>
@@ -26,7 +28,8 @@ struct KnownTriples {
   std::string missing_training, missing_evaluation;
 };
 
-// In the model's row numbers. Throws Error if known.txt does not fit the model.
+// Reads the triples, with entities and relations given as the model's row numbers. Throws Error if
+// known.txt does not fit the model.
 KnownTriples known_triples(const ModelReader& model, const DataOptions& data,
                            const SavedGraph& graph);
 

@@ -1,5 +1,6 @@
-// Computes the vector of a question, such as (head, relation, ?), from its entity and its relation
-// (see kge.h), and propagates its gradient back to these two rows.
+// In knowledge-graph embeddings (kge.h), a *question* is a query such as (head, relation, ?). This
+// computes its vector from the rows (embeddings) of its entity and its relation, and propagates its
+// gradient back to these two rows.
 #pragma once
 
 #include "models/kge/kernels.h"
@@ -23,11 +24,13 @@ class KgeQuestions {
 
   bool spreads() const { return shape_.scorer == KgeScorer::rotate; }
   void spread(const float* row, float* relation) const;
-  // Computes the gradient of a relation's row; d_row may be d_relation.
+  // Converts the gradient of a spread relation into that of its stored row; d_row may be
+  // d_relation.
   void gather(const float* relation, const float* d_relation, float* d_row) const;
 
  private:
-  // With reciprocal relations, questions about heads are asked like those about tails.
+  // Whether the relation is applied from head to tail. With `reciprocal`, that is also so for
+  // questions about heads, because each relation has a separate row for its inverse.
   bool forward(KgeSide side) const { return side == KgeSide::tail || shape_.reciprocal; }
   void rescal_backward(bool forward, const float* from, const float* relation, const float* dq,
                        float* d_from, float* d_relation) const;

@@ -20,13 +20,15 @@ namespace hemiola {
 class KgeFilter {
  public:
   KgeFilter() = default;
-  // The questions are those of `asked`; the answers come from all three sets of `data`.
+  // The questions are those of `asked`; the answers come from the training, validation and test
+  // sets of `data`.
   KgeFilter(const KgeData& data, std::span<const TripleSpans> asked);
 
   // In ascending order, each once.
   std::span<const uint32_t> answers(KgeSide side, const KgeTriple& triple) const;
 
  private:
+  // Encodes a question as one number. `from` is the entity that it gives.
   uint64_t key(KgeSide side, uint32_t relation, uint32_t from) const;
 
   uint64_t entities_ = 0, relations_ = 0;
@@ -35,7 +37,7 @@ class KgeFilter {
   std::vector<uint32_t> answers_;
 };
 
-// Computes mrr, hits1, hits3 and hits10 from ranks, using sums that start at zero.
+// Computes mrr, hits1, hits3 and hits10 from ranks, using kSums running sums that start at zero.
 struct KgeQuality {
   static constexpr size_t kSums = 5;
 
@@ -53,7 +55,7 @@ class KgeRanking {
 
   // Returns the ranks of all tails, then those of all heads.
   std::vector<double> ranks(std::span<const KgeTriple> triples, Parameters& params);
-  // The scores of the last triples, as answers to the questions about their tails.
+  // The score of the true tail of a triple, given by its index in the last call of ranks().
   float score(size_t triple) const { return counts_[triple].score; }
 
  private:
@@ -65,21 +67,24 @@ class KgeRanking {
     int64_t above = 0, equal = 0;
   };
 
+  // Computes the vectors of both questions of each triple into q_.
   void ask(std::span<const KgeTriple> triples, Parameters& params);
-  void score_answers();
-  // Scores questions first .. first + n - 1 against the columns that were packed last.
+  void score_answers();  // sets Count::score of each question
+  // Scores questions first .. first + n - 1 against the entities of the last pack(), into scores_.
   void score(size_t first, size_t n, size_t columns);
+  // Copies the rows of n entities into columns_, in the layout that the kernels read.
   void pack(float* const* rows, size_t n);
+  // Adds to `count` those of the entities begin .. begin + n - 1 that score higher or the same.
   void compare(Count& count, const float* scores, uint32_t begin, size_t n) const;
 
   const KgeShape& shape_;
   const KgeKernels& kernels_;
   KgeQuestions questions_;
   const KgeFilter& filter_;
-  size_t ld_ = 0, ld_scores_ = 0;
-  std::vector<Count> counts_;
-  std::vector<float*> answers_;
-  std::vector<float> squares_;
+  size_t ld_ = 0, ld_scores_ = 0;  // floats between two rows of q_, and of scores_
+  std::vector<Count> counts_;      // by question
+  std::vector<float*> answers_;    // by question: the row of the true answer
+  std::vector<float> squares_;     // squared norms of the packed entities, for the L2 distance
   Arena<float> q_, columns_, scores_;
 };
 

@@ -1,4 +1,5 @@
-// Collects the distinct keys of a batch, so that each row is fetched and updated once.
+// Collects the distinct keys (row numbers in an embedding table) of a batch of knowledge graph
+// triples, so that each row is fetched and updated once.
 #pragma once
 
 #include <span>
@@ -28,13 +29,14 @@ class KgeRows {
   std::span<const Key> keys() const { return keys_; }
   uint32_t uses(size_t slot) const { return uses_[slot]; }
 
-  // Fetches the rows; pointers are valid until the next step.
+  // Fetches the rows; pointers are valid until the worker ends its training step.
   void fetch(Parameters& params, Access access);
   float* operator[](size_t slot) const { return rows_[slot]; }
   float* const* at() const { return rows_.data(); }
 
  private:
-  // Open addressing; a place is in use if its round is the current one.
+  // An entry of the hash table from key to slot, which uses open addressing. It is in use if its
+  // `round` equals round_, so clear() empties the table by incrementing round_.
   struct Place {
     uint32_t key = 0;  // the tables of this model are dense, so their keys have 32 bits
     uint32_t slot = 0;
@@ -51,7 +53,7 @@ class KgeRows {
   std::vector<float*> rows_;
 };
 
-// Writes a pointer to each row to `out`.
+// Fetches the rows with these keys, and stores a pointer to each in `out`.
 void kge_fetch(TableId table, std::span<const Key> keys, Access access, Parameters& params,
                std::span<float*> out);
 

@@ -9,11 +9,11 @@
 namespace hemiola {
 
 struct SavedGraph {
-  const KgeShape shape;
-  const RowLabels entity_labels, relation_labels;
+  const KgeShape shape;                            // the layout of the rows
+  const RowLabels entity_labels, relation_labels;  // the names of the rows
   const Matrix entities, relations;
 
-  // `options`: those of the model.
+  // `options` are the settings with which the model was trained.
   SavedGraph(const KgeOptions& options, const ModelReader& model);
 
   // Returns the triples of `file.train` with this model's row numbers. A name that the model does

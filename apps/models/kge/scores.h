@@ -1,4 +1,4 @@
-// Scores the triples of a file with a saved model.
+// Scores the triples of a file with a saved knowledge-graph embedding model.
 #pragma once
 
 #include "data/options.h"
@@ -8,8 +8,9 @@
 
 namespace hemiola {
 
-// Each line has the triple's score, and the ranks of its tail and its head among all entities. The
-// ranks are filtered by the triples of the file itself and by those that were saved with the model.
+// Each output line has the triple's score, and the ranks of its tail and its head among all
+// entities. The ranks are filtered: they ignore other answers that are known to be true, from the
+// file itself or from the triples that were saved with the model.
 ScoredFile link_scores(const KgeOptions& options, const DataOptions& data, const ModelReader& model,
                        const ScoreRequest& wanted);
 

@@ -1,5 +1,6 @@
-// The sizes of rows and the way that questions and answers are compared, which both follow from the
-// scorer (the formula for a triple's score, kge.h).
+// The shape of a knowledge graph embedding (KGE) model: the sizes of its rows, and how a question
+// such as (head, relation, ?) is compared with a candidate answer. Both follow from the scorer,
+// which is the formula for a triple's score (kge.h).
 #pragma once
 
 #include <cstdint>
@@ -26,13 +27,13 @@ inline constexpr KgeSide kKgeSides[] = {KgeSide::tail, KgeSide::head};
 struct KgeShape {
   KgeScorer scorer = KgeScorer::complex;
   KgeMatch match = KgeMatch::dot;
-  bool complex = false;  // rows have complex numbers
-  bool reciprocal = false;
+  bool complex = false;     // rows have complex numbers
+  bool reciprocal = false;  // questions about heads have relation rows of their own
   size_t dim = 0;
-  size_t values = 0;           // of an entity's row
-  size_t relation_values = 0;  // of a relation's row
-  // Floats of a relation in spread form, in which the phases of rotate are expanded to complex
-  // numbers.
+  size_t values = 0;           // floats in an entity's embedding
+  size_t relation_values = 0;  // floats in a relation's embedding
+  // The floats of a relation as the kernels use it. This differs from relation_values only for
+  // RotatE, whose angles are expanded to complex numbers.
   size_t spread = 0;
   uint32_t entities = 0;
   uint32_t relations = 0;  // in the data; with reciprocal the table has twice as many
@@ -43,8 +44,9 @@ struct KgeShape {
   uint32_t relation_row(KgeSide side, uint32_t relation) const {
     return reciprocal && side == KgeSide::head ? relations + relation : relation;
   }
-  // Floats between two rows of a scratch matrix with n columns: whole panels, and not a power of
-  // two, so that rows do not compete for the same cache lines.
+  // Floats between two rows of a scratch matrix with n columns. The kernels write whole panels
+  // (groups of up to 32 columns), so panels() rounds n up. ld() adds 16, so that the distance is
+  // not a power of two and rows do not compete for the same cache lines.
   static size_t ld(size_t n) { return (n + 31) / 32 * 32 + 16; }
   static size_t panels(size_t n) { return (n + 31) / 32 * 32; }
 };

@@ -1,5 +1,7 @@
 // The kernels of knowledge graphs that score many questions, such as (head, relation, ?), against
-// many entities at once. kernels.h describes them.
+// many entities at once. kernels.h describes them and their arguments: `q` holds the questions'
+// vectors, `e` those of the entities (the *answers*), and each `ld` is the distance between two
+// rows in floats. kWidth is the number of floats in a SIMD register.
 #pragma once
 
 #include "hemiola/kernels/simd_product.h"
@@ -8,14 +10,15 @@
 namespace hemiola {
 namespace {
 
-constexpr size_t kPanel = 2 * kWidth;
-constexpr size_t kDistanceRows = kWidth == 16 ? 6 : 3;
+constexpr size_t kPanel = 2 * kWidth;  // columns in a panel (a vertical strip) of a packed matrix
+constexpr size_t kDistanceRows = kWidth == 16 ? 6 : 3;  // questions that are scored together
 using Matrix = Packed<2, kPanel>;
 
 void pack_columns(const RowPlaces& rows, size_t n, size_t k, float* packed) {
   Matrix::pack_columns(rows, n, k, 0, k, packed);
 }
 
+// The left operand of a matrix product. Its element (i, k) is at[i * row_step + k * k_step].
 struct Strided {
   static constexpr size_t kDepth = 1024;  // rows of a panel that stay in the cache of a core
   static constexpr size_t rows(size_t) { return kWidth == 16 ? 12 : 6; }  // fills the registers
@@ -37,7 +40,8 @@ void multiply(const float* a, size_t row_step, size_t k_step, size_t m, size_t k
   Matrix::multiply(Strided{a, row_step, k_step}, m, k, packed, whole, 1, c, ld, add);
 }
 
-// Minus the sums over k of |q - e|, for R questions and a panel of answers.
+// Minus the sums over k of |q - e|, for R questions and a panel of answers. With kModuli the values
+// are complex: a vector has all real parts, followed by all imaginary parts.
 template <bool kModuli>
 struct DistanceTile {
   const float* q;
@@ -84,7 +88,10 @@ void distances(KgeMatch match, const float* q, size_t ld_q, size_t m, size_t k, 
   }
 }
 
-// The gradients of R questions and n answers, for columns i .. i + W - 1.
+// Adds the gradients of R questions to dq and those of n answers to de. `w` holds the gradient of
+// the loss with respect to each score, and `half` is the offset of the imaginary parts. run()
+// handles the columns c .. c + W - 1, and sweep() (kernels/vec_pack.h) calls it until all columns
+// are covered.
 template <size_t R, bool kModuli>
 struct DistanceGradients {
   const float* q;

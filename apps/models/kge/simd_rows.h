@@ -1,4 +1,10 @@
-// The bodies of the knowledge-graph kernels over single rows.
+// The SIMD implementations of the knowledge-graph kernels that work on single rows (embeddings).
+// kernels.h documents each function, and simd.cc includes this file.
+//
+// Each struct ...Part is the body of a loop. sweep() (kernels/vec_pack.h) runs the loop by calling
+// run<W>(i), which handles W floats from index i on. `q` is the vector of a query such as (head,
+// relation, ?), `e` that of a candidate entity, and `dq` and `de` are their gradients. A complex
+// row has its real parts first, and its imaginary parts from index `half` on.
 #pragma once
 
 #include "models/kge/simd_matrix.h"
@@ -7,7 +13,7 @@ namespace hemiola {
 namespace {
 
 template <KgeMatch M>
-struct MatchPart {
+struct MatchPart {  // compares q with e: a dot product or a distance, as M says
   const float* q;
   const float* e;
   size_t half;
@@ -61,7 +67,7 @@ struct GradientPart {
   const float* q;
   const float* e;
   size_t half;
-  float w;  // l2: by the distance already
+  float w;  // d loss / d score; for l2, already divided by the distance
   float* dq;
   float* de;
 
@@ -221,7 +227,7 @@ void cos_sin(float* out, const float* phases, size_t n) {
 struct PenaltyPart {
   const float* row;
   float* g;
-  size_t half;  // 0: real numbers
+  size_t half;  // the offset of the imaginary parts; 0 if the values are real
   float l2, n3;
 
   template <size_t W>

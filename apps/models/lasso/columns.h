@@ -8,17 +8,20 @@
 
 namespace hemiola {
 
-// A column that at least half of the examples have is dense: it has a value for each, and no list
-// of examples.
+// A column is a range of `value`, with a range of `example` that says to which examples the values
+// belong. If at least half of the examples have the feature, its column is dense instead: it has a
+// value for every example, and nothing in `example`.
 struct FeatureColumns {
   uint32_t examples = 0;
-  BigArray<uint64_t> first_value, first_example;  // where each feature starts, and the end
+  // By feature: where its column starts in `value` and in `example`. A last entry marks the end.
+  BigArray<uint64_t> first_value, first_example;
   BigArray<float> value;
   BigArray<uint32_t> example;
   BigArray<double> mean, variance;  // by feature; the variance of a constant is exactly 0
   BigArray<double> with_label;      // by feature: its covariance with the label
 
-  // REQUIRES: this object is empty. Throws Error for 2^32 examples or more.
+  // Transposes `rows`. `run` runs tasks, possibly in parallel. REQUIRES: this object is empty.
+  // Throws Error for 2^32 examples or more.
   void fill(const SparseExamples& rows, const Runner& run = in_order);
 
   uint32_t features() const { return static_cast<uint32_t>(mean.size()); }
@@ -46,7 +49,7 @@ struct FeatureColumns {
   double dot(uint32_t feature, std::span<const double> with) const;
   void add(uint32_t feature, double times, std::span<double> to) const;
 
-  template <class Fields>  // DataFields (data/cache/data_cache.h)
+  template <class Fields>  // lists the fields for the cache on disk (data/cache/data_cache.h)
   void fields(Fields& f) {
     f("examples", examples), f("first_value", first_value), f("first_example", first_example);
     f("value", value), f("example", example);
@@ -55,6 +58,7 @@ struct FeatureColumns {
 
  private:
   size_t length(uint32_t feature) const { return first_value[feature + 1] - first_value[feature]; }
+  // Computes `mean`, `variance` and `with_label`.
   void measure(const BigArray<float>& labels, const Runner& run);
 };
 

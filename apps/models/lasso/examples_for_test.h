@@ -8,7 +8,8 @@
 
 namespace hemiola::test {
 
-// `shape` gets independent normal features. It may change them, and returns the label.
+// For each example, `shape` gets features drawn independently from the standard normal
+// distribution. It may change them, and returns the label.
 inline SparseExamples shaped_examples(
     uint32_t examples, uint32_t features,
     const std::function<double(std::vector<float>&, Random&)>& shape) {

@@ -4,7 +4,8 @@
 // There is one table, "weights", with a row for each feature and then one for the bias. Each worker
 // derives the residuals from the weights that it sees, so neither a failure nor a stale read can
 // make the two disagree. A block (the unit of work that a worker is assigned) is a set of features,
-// and is processed in one step. Where other tasks count examples, this one counts features.
+// and is processed in one step. Wherever the Task interface (models/task.h) counts examples, this
+// model counts features.
 #pragma once
 
 #include "data/tabular/examples.h"
@@ -34,6 +35,7 @@ class LassoTask : public Task {
   std::vector<std::vector<RowKind>> row_kinds() const override {
     return {{{"feature", columns_.features()}, {"bias", 1}}};
   }
+  // Writes the text that is saved with the model: how the data's label and columns are read.
   void known(const std::function<void(std::string_view)>& write) const override {
     write(data_.form);
   }
@@ -55,15 +57,21 @@ class LassoTask : public Task {
   double l1_in(uint32_t epoch) const;
 
  private:
-  struct Fit;
+  struct Fit;  // one worker's residuals, which it keeps between blocks
+  // A new value for one weight, and the decrease of the objective that it brings.
   struct Move {
     float to = 0;
     double gain = 0;
   };
 
+  // Returns the worker's residuals, updated to the current weights in the table.
   Fit& fit_of(Parameters& params, std::optional<uint32_t> epoch) const;
+  // The best new value for a weight that is now `from`. It assumes that all workers together move
+  // the scores `caution` times as far as this one does.
   Move best_move(const Fit& fit, uint32_t feature, float from, double l1, double caution) const;
+  // Runs coordinate descent on the weights of one block.
   void descend(Fit& fit, std::span<const Key> block, double l1, std::span<float> weights) const;
+  // The examples on which the metrics are computed.
   const SparseExamples& measured() const {
     return data_.test.rows() > 0 ? data_.test : data_.train;
   }

@@ -1,7 +1,7 @@
 // Divides a corpus into blocks, the units of work that workers are assigned, for the topic model
 // LDA. A block is a range of documents with its tokens (occurrences of words) sorted by word, so
-// that it needs the row of a word in only one step. Blocks start at different words, so workers
-// seldom use the same rows at the same time.
+// that only one training step of the block needs a given word's row of topic counts. Blocks start
+// at different words, so workers seldom use the same rows at the same time.
 #pragma once
 
 #include <span>
@@ -16,6 +16,7 @@ struct LdaBlock {
   // The first token of each of its documents in the corpus, then the end.
   std::span<const uint64_t> begin;
   std::vector<LdaToken> tokens;
+  // The distinct words, in the order of `tokens`.
   std::vector<uint32_t> words;
   std::vector<uint32_t> first = {0};  // where each word begins in `tokens`, then the end
   std::vector<uint32_t> earlier;      // for each word, the number of its tokens in earlier blocks

@@ -31,19 +31,21 @@ class LdaCounts {
 
   // The number of tokens in each topic.
   std::vector<double> totals();
-  // Adds to the totals on behalf of the block whose first token is `begin`.
+  // Adds `change` to the totals. They are spread over several rows, because a float counts exactly
+  // only up to 2^24. The row is chosen by `begin`, the first token of the documents being
+  // processed.
   void add_totals(uint64_t begin, std::span<const float> change);
 
   LdaPriors priors();
-  // The evidence is the statistics from which the Dirichlet priors are learnt (priors.h).
+  // "Evidence" means the statistics from which the Dirichlet priors are learnt (priors.h).
   std::vector<float> evidence();
   void add_evidence(std::span<const float> sums);
   void set_priors(const LdaPriors& priors);  // also clears the evidence
 
   // Hints that these words and the totals will be used `step` steps from now.
   void prefetch(std::span<const uint32_t> words, uint32_t step);
-  // The row of each word, in the table "words" or "rare". The pointers are valid until the next
-  // step.
+  // The row of each word, which is in the table "rare" for a rare word (see below), and otherwise
+  // in "words". The pointers are valid until the next step.
   std::vector<float*> rows_of(std::span<const uint32_t> words, Access access);
   // counts() returns the number of the word's tokens in each topic. list() returns the topic of
   // each of its tokens, and is only for rare words, which have no more tokens than there are
@@ -56,13 +58,17 @@ class LdaCounts {
                    std::span<const uint16_t> to);
 
  private:
+  // How many tokens' topics fit into one row of the table "tokens". A float holds several.
   uint64_t in_row() const { return uint64_t{LdaLayout::kTokenRow} * layout_.digits().in_float(); }
+  // The rows with the keys begin .. end - 1.
   std::vector<float*> rows(TableId table, uint64_t begin, uint64_t end, Access access);
+  // The keys of the rows of the rare words among `words`, or with rare = false of the others.
   std::vector<Key> keys_of(std::span<const uint32_t> words, bool rare) const;
   std::vector<float> row_of_priors();
 
   const LdaLayout& layout_;
   Parameters& params_;
+  // Scratch space, with one element for each topic.
   std::vector<float> counts_ = std::vector<float>(layout_.topics()), floats_ = counts_;
   std::vector<uint16_t> list_ = std::vector<uint16_t>(layout_.topics());
 };

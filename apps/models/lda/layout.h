@@ -4,7 +4,8 @@
 //
 //   words   A row for each word, with the number of its tokens in each topic. The rows of rare
 //           words are filled only when the model is saved.
-//   priors  One row: the alpha of each topic and beta, then this epoch's evidence (priors.h).
+//   priors  One row: the Dirichlet priors (an alpha for each topic, and one beta), then the
+//           statistics of this epoch from which they are updated (priors.h).
 //   totals  The number of tokens in each topic. It is the sum of all rows of this table, because
 //           a float counts exactly only up to 2^24.
 //   rare    For each word with at most as many tokens as there are topics: the list of its
@@ -46,15 +47,15 @@ class LdaLayout {
   static constexpr TableId kWords{0}, kPriors{1}, kTotals{2}, kRare{3}, kTokens{4};
   static constexpr uint32_t kMaxTopics = 32'768;
   static constexpr uint32_t kMaxPerWord = 1 << 24;  // tokens
-  static constexpr uint32_t kTokenRow = 1024;       // floats
-  // Each row of `totals` counts the blocks (ranges of documents, blocks.h) that begin within one
-  // range of this many tokens.
+  static constexpr uint32_t kTokenRow = 1024;       // floats in a row of `tokens`
+  // The corpus is divided into ranges of this many tokens, each with one row of `totals`. A block
+  // of documents (blocks.h) is counted in the row of the range in which it begins.
   static constexpr uint64_t kTotalled = 1 << 22;
 
   struct Word {
     uint32_t tokens = 0;
     Key row;              // in `words` or `rare`
-    uint32_t column = 0;  // in `rare`
+    uint32_t column = 0;  // where its list begins within a row of `rare`
   };
 
   // Throws Error if a word has more tokens than a float can count exactly.
@@ -77,7 +78,7 @@ class LdaLayout {
   uint32_t topics_;
   uint64_t tokens_;
   TopicDigits digits_;
-  uint32_t rare_length_, rare_rows_ = 1;
+  uint32_t rare_length_, rare_rows_ = 1;  // the length and the number of the rows of `rare`
   std::vector<Word> words_;
   std::vector<uint32_t> order_;
 };

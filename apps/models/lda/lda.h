@@ -1,6 +1,6 @@
 // Latent Dirichlet allocation (Blei, Ng and Jordan, JMLR 2003) by collapsed Gibbs sampling on
-// shared tables. An example is a *token*, which is one occurrence of a word. layout.h describes the
-// tables, and sampler.h the sampling.
+// tables (matrices of counts) that all workers share. An example is a *token*, which is one
+// occurrence of a word. layout.h describes the tables, and sampler.h the sampling.
 //
 // A failure may leave any part of the updates of a block (a range of documents that one worker
 // samples) in the tables, so that the counts no longer match the tokens' topics. But any mixture of
@@ -17,7 +17,7 @@ namespace hemiola {
 
 struct LdaOptions {
   uint32_t topics = 100;
-  float alpha = 0, beta = 0;  // 0: learnt
+  float alpha = 0, beta = 0;  // the Dirichlet priors; 0: learnt from the data
   // `batch` is the number of tokens in a step. Rows are prefetched `lookahead` steps ahead.
   uint32_t batch = 131'072;
   uint32_t lookahead = 2;
@@ -41,11 +41,14 @@ class LdaTask final : public Task {
   LossSum train(const Work& work, Parameters& params) const override;
   double baseline_loss() const override;
 
+  // Hooks run at the start of training, between epochs (to learn the priors), and before the model
+  // is saved. All workers finish one round of a hook before the next begins.
   uint32_t hook_rounds(Hook::When when) const override;
   void run_hook(const Hook& hook, Parameters& params) const override;
 
   // The metrics are perplexity and log_loss (shares.h), and `miscounted`: the number of tokens by
-  // which the words' counts differ from the corpus and from the totals.
+  // which the words' topic counts disagree with the corpus and with the total count of each topic.
+  // Workers evaluate the parts separately, and metrics() gets the total of their `sums`.
   uint32_t evaluation_parts() const override { return kParts; }
   size_t metric_sums() const override { return 3; }
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
@@ -55,11 +58,14 @@ class LdaTask final : public Task {
   static constexpr uint32_t kParts = 16;
 
   bool learns_priors() const { return options_.alpha == 0 || options_.beta == 0; }
+  // These two replace missing or invalid values by default priors and by random topics.
   void repair_priors(LdaCounts& counts) const;
   void repair_topics(const Hook& hook, LdaCounts& counts) const;
   void clear_counts(const Hook& hook, LdaCounts& counts) const;
   void count_block(const LdaBlock& block, LdaCounts& counts) const;
   void learn_priors(LdaCounts& counts) const;
+  // In training, a rare word has a list of its tokens' topics instead of a row of counts. This
+  // converts the lists into rows for the saved model.
   void count_rare_words(const Hook& hook, LdaCounts& counts) const;
   double miscounted(LdaCounts& counts) const;
 

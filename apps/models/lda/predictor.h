@@ -5,11 +5,11 @@
 
 namespace hemiola {
 
-// For the number of a topic, the predictor returns its likeliest words. For "all", it returns each
-// topic with its words, the largest topic first.
+// Makes a predictor whose query is a topic's number, for which it returns the topic's likeliest
+// words. For the query "all" it returns each topic with its words, the largest topic first.
 std::unique_ptr<Predictor> topic_predictor(const ModelReader& model);
 
-// Writes the topic proportions of each document in a file.
+// Writes the topic proportions of each document in the file `wanted.path`, and returns a summary.
 ScoredFile score_documents(const ModelReader& model, const ScoreRequest& wanted);
 
 }  // namespace hemiola

@@ -1,6 +1,7 @@
-// The Dirichlet priors, and how they are learnt: one step of the fixed-point iteration of Minka,
-// "Estimating a Dirichlet distribution" (2000), after each epoch. Each topic has an alpha, and all
-// words one beta, as Wallach et al. advise in "Rethinking LDA: Why Priors Matter" (NIPS 2009).
+// The Dirichlet priors of LDA, and how they are learnt: one step of the fixed-point iteration of
+// Minka, "Estimating a Dirichlet distribution" (2000), after each epoch. Each topic has an alpha,
+// and all words one beta, as Wallach et al. advise in "Rethinking LDA: Why Priors Matter" (NIPS
+// 2009).
 #pragma once
 
 #include <cstdint>
@@ -22,7 +23,7 @@ struct LdaPriors {
 double reciprocals(double x, double n);
 
 // The statistics from which the priors are updated, summed over documents and tokens. Only their
-// ratios matter, so it does no harm if a block is missing or counted twice.
+// ratios matter, so it does no harm if a block of documents is missing or counted twice.
 class LdaEvidence {
  public:
   // The number of floats that sums() returns.
@@ -31,23 +32,27 @@ class LdaEvidence {
   // `priors` must outlive it.
   explicit LdaEvidence(const LdaPriors& priors);
 
-  void add_document(std::span<const uint16_t> topics);
+  void add_document(std::span<const uint16_t> topics);  // the topic of each of its tokens
   // `count` is the number of tokens of this word in this token's topic, including the token itself.
   void add_token(float count) {
     const auto n = static_cast<size_t>(count);
     words_ += n < per_token_.size() ? per_token_[n] : most_ / count;
   }
-  // The statistics as a row, which can be added to those of other blocks.
+  // The statistics as a vector, which can be added to those of other blocks.
   std::vector<float> sums() const;
 
  private:
   const LdaPriors& priors_;
   const double alpha_sum_;
+  // Sums over documents: by topic k, of reciprocals(alpha[k], the document's tokens in k).
   std::vector<double> topics_;
+  // The sum of reciprocals(alpha_sum_, a document's length), the sum of reciprocals(beta, count)
+  // over all pairs of word and topic, and the number of tokens.
   double documents_ = 0, words_ = 0, tokens_ = 0;
-  std::vector<float> seen_;       // zeros between documents
+  std::vector<float> seen_;       // the current document's tokens by topic; zeros between documents
   std::vector<float> per_token_;  // by count n: reciprocals(beta, n) / n
-  float most_ = 0;                // used beyond that table, where reciprocals() hardly grows
+  // Reciprocals(beta, n) for the last n in per_token_; used for larger n too, as it hardly grows.
+  float most_ = 0;
 };
 
 // Returns the updated priors, or the same ones if there is no evidence. `totals` has the number of

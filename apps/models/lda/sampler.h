@@ -1,13 +1,16 @@
-// Collapsed Gibbs sampling (Griffiths and Steyvers, "Finding scientific topics", PNAS 2004) on some
-// documents, word by word. Without the token itself in the counts, topic k has the unnormalised
-// probability
+// Collapsed Gibbs sampling (Griffiths and Steyvers, "Finding scientific topics", PNAS 2004) for the
+// topic model LDA, on some documents, word by word. A token is one occurrence of a word. Let
+// document[k], word[k] and total[k] count the other tokens with topic k in its document, of its
+// word, and in the corpus, and let `words` be the size of the vocabulary. Topic k then has the
+// unnormalised probability
 //
 //   (document[k] + alpha[k]) * (word[k] + beta) / (total[k] + words * beta).
 //
-// Two samplers draw from exactly that. `dense` sums up all topics. `sparse` sums up those that the
-// word has, without beta, as do Yao et al., "Efficient Methods for Topic Model Inference on
-// Streaming Document Collections" (KDD 2009). It draws from beta's part by rejection: it proposes
-// as if all topics were as small as the smallest one.
+// Two samplers draw from exactly that. `dense` sums up all topics. `sparse` splits (word[k] + beta)
+// into its two terms, and sums up the first only over the topics that the word has, as do Yao et
+// al., "Efficient Methods for Topic Model Inference on Streaming Document Collections" (KDD 2009).
+// It draws from the term with beta by rejection sampling, and proposes as if every topic had the
+// smallest total[k].
 #pragma once
 
 #include <cstdint>
@@ -32,8 +35,9 @@ class LdaSampler {
   // Which of the two samplers to use; `fastest` chooses automatically.
   enum class Way : uint8_t { fastest, dense, sparse };
 
-  // `begin` has the first token of each document in the corpus, and then the end. `topics` has the
-  // topics of these documents' tokens, which sample() changes. Both must outlive the sampler.
+  // `begin` has the position in the corpus of each document's first token, and then the end of the
+  // last document. `topics` has the topics of these documents' tokens, which sample() changes. Both
+  // must outlive the sampler.
   LdaSampler(std::span<const uint64_t> begin, std::span<uint16_t> topics, const LdaPriors& priors,
              uint32_t words, uint64_t seed, const LdaKernels& kernels);
 
@@ -59,16 +63,18 @@ class LdaSampler {
 
  private:
   float* counts_of(LdaToken token) { return &documents_[token.document * stride_]; }
+  // The length of document d, less one.
   uint32_t others_in(uint32_t d) const {
     return static_cast<uint32_t>(begin_[d + 1] - begin_[d] - 1);
   }
   float uniform() { return static_cast<float>(static_cast<int32_t>(random_() >> 40)) * 0x1p-24F; }
+  // Adds `by` to the topic's counts for the document, the word and the corpus.
   void count(float* document, uint32_t topic, float by);
-  void weigh_all();
+  void weigh_all();  // sets weight_[k] = (word_[k] + beta) * per_token_[k] for all k
   uint32_t draw_dense(const float* document, uint32_t old);
   uint32_t draw_sparse(LdaToken token);
-  uint32_t propose(LdaToken token);
-  void list(uint32_t topic);
+  uint32_t propose(LdaToken token);  // draws k in proportion to document[k] + alpha[k]
+  void list(uint32_t topic);  // updates the topic's entry in list_, list_alpha_ and list_weight_
   void sample_dense(std::span<const LdaToken> tokens);
   void sample_sparse(std::span<const LdaToken> tokens);
 
@@ -76,17 +82,19 @@ class LdaSampler {
   const std::span<const uint64_t> begin_;
   const std::span<uint16_t> topics_;
   const size_t count_, stride_;  // the number of topics, and that number padded
-  const float beta_, all_beta_;
+  const float beta_, all_beta_;  // all_beta_ is words * beta
   Random random_;
-  std::vector<float> documents_;  // a row of counts for each
+  std::vector<float> documents_;  // for each document, a row with the count of each topic
 
-  // By topic.
+  // By topic. alpha_through_ has the prefix sums of alpha_.
   std::vector<double> totals_;
   std::vector<float> alpha_, alpha_through_, word_, weight_, scratch_;
   std::vector<float> per_token_;  // 1 / (total + words * beta)
   float max_per_token_ = 0;       // none of them is larger
 
-  // The topics of the word. Weights after the last entry are 0.
+  // For the sparse sampler: list_ has the listed_ topics of the current word, and entry_of_ maps a
+  // topic to its index there. list_alpha_ and list_weight_ have each entry's alpha and word_[k] *
+  // per_token_[k]. Weights after the last entry are 0.
   uint32_t listed_ = 0;
   std::vector<uint32_t> list_, entry_of_;
   std::vector<float> list_alpha_, list_weight_;

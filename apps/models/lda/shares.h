@@ -20,6 +20,8 @@ class TopicShares {
   // call.
   using Counts = std::function<std::span<const float>(uint32_t word)>;
 
+  // `totals` is the number of tokens (occurrences of words) in each topic, and `words` is the size
+  // of the vocabulary.
   TopicShares(LdaPriors priors, std::span<const double> totals, uint32_t words, Counts counts);
 
   // The topic proportions of a document, which add up to 1.
@@ -35,6 +37,7 @@ class TopicShares {
 
  private:
   LdaPriors priors_;
+  // By topic: 1 / (its total + beta * words), the probability that each token adds to its word.
   std::vector<float> per_token_;
   Counts counts_;
 };

@@ -20,6 +20,7 @@ class ExampleBlocks {
   ExampleBlocks(size_t examples, size_t run_length, size_t wanted);
 
   uint32_t count() const { return count_; }
+  // Describes the blocks to the scheduler, which assigns them to workers.
   BlockPlan plan() const;
   // The runs of a block, in the order of the data.
   std::vector<SparseExamples::Rows> runs_of(uint32_t block) const;

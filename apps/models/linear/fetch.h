@@ -1,6 +1,6 @@
 // Fetches the weight rows for a batch of sparse examples, for parameter tables that are not
-// entirely on this node. Each distinct key is fetched once, and each entry of the batch is mapped
-// to the index of its key.
+// entirely on this node. Each distinct key is fetched once, and each entry (a non-zero feature of
+// an example) is mapped to the index of its key. A key is the number of a row, here of a feature.
 #pragma once
 
 #include <cstdint>
@@ -33,8 +33,8 @@ class LinearFetch {
   void find(const SparseSpans& data, std::span<const uint32_t> examples);
   std::span<const Key> keys() const { return keys_; }
 
-  // Fetches the rows from find(). The results of at() and places() stay valid until the next step,
-  // even if find() is called for the next batch meanwhile.
+  // Fetches the rows of the keys that find() has collected. The results of at() and places() stay
+  // valid until the next step, even if find() is called for the next batch meanwhile.
   void fetch(Parameters& params, Access access);
 
   // For each entry of example i of the batch: the index of its row in at().
@@ -44,8 +44,8 @@ class LinearFetch {
 
  private:
   struct Slot {
-    uint32_t key_plus_1 = 0;
-    uint32_t place = 0;
+    uint32_t key_plus_1 = 0;  // 0: the slot is empty
+    uint32_t place = 0;       // index in keys_
   };
 
   uint32_t place_of(uint32_t key);
@@ -53,8 +53,9 @@ class LinearFetch {
   TableId table_;
   Key bias_;
   std::vector<Slot> slots_;  // open addressing, at most half full
-  uint32_t shift_ = 0;
+  uint32_t shift_ = 0;       // a 64-bit hash, shifted right by this, is an index in slots_
   std::vector<Key> keys_;
+  // Each entry's index in keys_, and where the entries of each example begin.
   std::vector<uint32_t> found_, found_starts_;  // by the last find()
   std::vector<uint32_t> places_, starts_;       // by the last fetch()
   std::vector<float*> rows_;

@@ -1,12 +1,13 @@
-// The inner loops of linear models, for each instruction set. No inline functions here, see
-// kernels/vec_kernels.h.
+// The inner loops of linear models, for each instruction set. This header must have no inline
+// functions, because it is compiled for several instruction sets (kernels/vec_kernels.h).
 #pragma once
 
 #include "hemiola/kernels/row_places.h"
 
 namespace hemiola {
 
-// A row has the weight, and with AdaGrad the sum of its squared gradients.
+// The settings of a gradient step. The model has one row for each feature, which holds its weight
+// and, with AdaGrad, the sum of its squared gradients.
 struct LinearStep {
   bool adagrad = false;
   float rate = 0;
@@ -15,8 +16,8 @@ struct LinearStep {
 };
 
 // One sparse example with n entries. `index` has their distinct row numbers, and `value` their
-// values, or is null if all are 1. `penalty` has a factor on the penalties of each entry, and may
-// be null if l1 and l2 are 0. The bias has no penalty.
+// values, or is null if all are 1. `penalty` has a factor on the L1 and L2 penalties of each entry,
+// and may be null if l1 and l2 are 0. The bias has no penalty.
 struct LinearExample {
   const unsigned* index = nullptr;
   const float* value = nullptr;
@@ -28,10 +29,10 @@ struct LinearExample {
 // Scratch arrays with the entries of one example, then the bias, then padding. Each has n + 1
 // floats, rounded up to a multiple of kLinearPadding.
 struct LinearEntries {
-  float* x = nullptr;
+  float* x = nullptr;  // the example's values
   float* penalty = nullptr;
-  float* weight = nullptr;  // as it was read
-  float* squares = nullptr;
+  float* weight = nullptr;   // as it was read
+  float* squares = nullptr;  // AdaGrad's sum, as it was read
   float* new_weight = nullptr;
   float* new_squares = nullptr;
 };
@@ -39,9 +40,10 @@ struct LinearEntries {
 inline constexpr size_t kLinearPadding = 16;
 
 struct LinearKernels {
+  // `plain` is the scalar reference for tests, and `baseline` runs on any CPU.
   static const LinearKernels plain, baseline, avx2, avx512;  // kernels/vec.h
 
-  // Prefetches the rows into the cache.
+  // Prefetches the rows into the CPU cache. `rows` gives the address of each row.
   void (*fetch)(const unsigned* index, size_t n, const RowPlaces& rows) = nullptr;
   // Reads the example's rows into `entries` and returns bias + sum of value * weight.
   float (*take)(const LinearExample& example, const RowPlaces& rows, const LinearStep& step,

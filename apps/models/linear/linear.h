@@ -23,8 +23,8 @@ struct LinearData {
   SparseSpans train;  // must outlive the task, like `test`
   SparseSpans test;
   uint32_t features = 0;
-  std::map<std::string, double> facts;  // saved with the model; see Task::facts()
-  std::string form;                     // describes the format of the training data
+  std::map<std::string, double> facts;  // named numbers that are saved with the model
+  std::string form;                     // the format of the training data, saved with the model
   float unit = 1;                       // the typical size of a label, which scales AdaGrad's steps
 };
 
@@ -33,7 +33,7 @@ struct LinearCounts {
   BigArray<uint32_t> uses;  // by feature: training examples that have it
   uint64_t longest = 0;     // entries in the longest example
 
-  template <class Fields>  // DataFields (data/cache/data_cache.h)
+  template <class Fields>  // lists the fields that the disk cache stores (data_cache.h)
   void fields(Fields& f) {
     f("uses", uses), f("longest", longest);
   }
@@ -52,12 +52,15 @@ class LinearTask : public WeightsTask {
 
   std::vector<TableSpec> tables() const override;
   std::map<std::string, double> facts() const override { return data_.facts; }
+  // How nodes combine their updates under the scheme `merge`, a variant of local SGD.
   MergePlan merge_plan() const override;
+  // Writes the text that predictions need in order to read their input like the training data.
   void known(const std::function<void(std::string_view)>& write) const override {
     write(data_.form);
   }
   // Divides the examples into blocks (units of work), which do not depend on the number of workers.
   BlockPlan plan(uint32_t workers) const override;
+  // Data on disk are loaded a block ahead, so a worker must know its next block.
   bool looks_ahead() const override { return data_.train.on_disk != nullptr; }
   // Throws Error if the loss is no longer finite.
   LossSum train(const Work& work, Parameters& params) const override;
@@ -66,7 +69,7 @@ class LinearTask : public WeightsTask {
   double baseline_loss() const override;
 
   // The metrics are those of LinearQuality, and with l1 also `nonzeros`, the number of weights that
-  // are not 0.
+  // are not 0. Workers evaluate the parts separately, and metrics() gets the total of their `sums`.
   uint32_t evaluation_parts() const override;
   size_t metric_sums() const override;
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
@@ -76,13 +79,19 @@ class LinearTask : public WeightsTask {
   double objective(Parameters& params) const;
 
  private:
+  // The learning rate and the penalties for a block.
   LinearStep step_for(const Work& work) const;
   std::vector<uint32_t> examples_of(uint32_t block, uint32_t epoch) const;
   double train_batches(std::span<const uint32_t> examples, const LinearStep& step,
                        Parameters& params) const;
+  // Trains on the first `count` examples of `batch` and returns their loss; the others are only
+  // prefetched. numbers(i) gives the indices in `rows` of the features of example i. `latches` are
+  // the locks of the rows, and `pass` computes the score and the update of one example.
   template <class Numbers>
   double train_batch(std::span<const uint32_t> batch, size_t count, const LinearPass::Rows& rows,
                      Numbers numbers, Latches& latches, LinearPass& pass) const;
+  // These call `use` with the model's output for each example, or with each weight, in [begin,
+  // end).
   template <class Use>
   void for_scores(const SparseSpans& data, size_t begin, size_t end, Parameters& params,
                   Use use) const;

@@ -1,6 +1,6 @@
 // The settings of the model `linear`, which predicts from a weighted sum of sparse features.
 //
-// The loss decides what is predicted, and which task trains the weights:
+// The loss decides what is predicted, and which class trains the weights:
 //
 //   logistic  one of two classes   LinearTask (linear.h)
 //   squared   a number             LinearTask
@@ -27,7 +27,7 @@ enum class LinearLoss : uint8_t {
   softmax    // the cross-entropy of the classes' scores; each distinct label is a class
 };
 
-// The only table: a row for each feature, then one for the bias.
+// The only parameter table. It has a row for each feature, then one for the bias.
 constexpr TableId kLinearWeights{0};
 
 // The default batch size under the softmax loss.
@@ -38,15 +38,19 @@ constexpr uint32_t kSoftmaxBatch = 256;
 struct LinearOptions {
   LinearLoss loss = LinearLoss::logistic;
   Optimizer optimizer = Optimizer::adagrad;
-  float rate = 0;  // 0: usual_rate(); for softmax it depends on the features in an example
+  // The learning rate. 0 chooses usual_rate(), or for softmax a rate that depends on the number of
+  // features in an example.
+  float rate = 0;
   RateSchedule schedule;
   float l1 = 0;
-  float l2 = -1;       // negative: 3e-6 for the logistic loss, 0 for the squared one
-  float c = 1;         // the weight of the summed loss against the L2 penalty, as in scikit-learn
-  uint32_t batch = 0;  // examples in a step; 0: 64 to 512 depending on the data, or kSoftmaxBatch
+  float l2 = -1;  // negative: 3e-6 for the logistic loss, 0 for the squared one
+  float c = 1;    // the weight of the summed loss against the L2 penalty, as in scikit-learn
+  // Examples in a step. 0 chooses kSoftmaxBatch for softmax, and otherwise 64 to 512, depending on
+  // the data.
+  uint32_t batch = 0;
   // The size of a block, which is the unit of work that a worker is assigned.
   uint32_t block_examples = 0;  // 0: depends on the number of examples
-  Parallelism parallelism;
+  Parallelism parallelism;      // how many workers there are, and how they synchronise
   uint64_t seed = 1;
 
   float usual_rate() const { return optimizer == Optimizer::adagrad ? 0.1f : 0.02f; }

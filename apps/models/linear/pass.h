@@ -1,4 +1,5 @@
-// How one worker computes the scores of sparse examples, and updates their weights.
+// How one worker computes the scores (weights . features + bias) of sparse examples in a linear
+// model, and updates their weights.
 #pragma once
 
 #include <span>
@@ -12,13 +13,13 @@ namespace hemiola {
 
 class LinearPass {
  public:
-  // `longest` is the number of entries in the longest example. `penalty` has a factor on the L1 and
-  // L2 penalties of each feature, or is empty.
+  // `longest` is the number of entries (non-zero features) in the longest example. `penalty` has a
+  // factor on the L1 and L2 penalties of each feature, or is empty.
   LinearPass(const LinearKernels& kernels, const LinearStep& step, const SparseSpans& data,
              std::span<const float> penalty, size_t longest);
 
   struct Rows {
-    RowPlaces places;
+    RowPlaces places;  // the addresses of the weight rows; a feature has one row
     float* bias = nullptr;
   };
 
@@ -44,9 +45,9 @@ class LinearPass {
   std::span<const float> penalty_;
   size_t ahead_;
   std::vector<float> buffer_;
-  LinearEntries at_;  // parts of buffer_
+  LinearEntries at_;  // scratch arrays for one example, which point into buffer_
   std::vector<float> example_penalty_;
-  LinearExample example_;
+  LinearExample example_;  // the example last scored
 };
 
 }  // namespace hemiola

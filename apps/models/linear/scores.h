@@ -1,4 +1,4 @@
-// Scores the examples of a file with a saved linear model.
+// Makes predictions (*scores*) for the examples of a file with a saved linear model.
 #pragma once
 
 #include "data/tabular/libsvm.h"
@@ -16,9 +16,8 @@ ScoredFile sparse_scores(LinearLoss loss, LibsvmOptions options, const ModelRead
 // The same for tabular data such as a CSV file, under the logistic or the squared loss.
 ScoredFile table_scores(LinearLoss loss, const ModelReader& model, const ScoreRequest& wanted);
 
-// The name of the fact (a number that is saved with the model) that holds the mean of a numeric
-// column, which replaces missing values. Only models that use such columns unscaled have these
-// facts.
+// The name under which the mean of a numeric column is saved with the model. The mean replaces
+// missing values. It is saved only for models that use such columns unscaled.
 inline std::string mean_fact(size_t feature) { return "mean_" + std::to_string(feature); }
 
 }  // namespace hemiola

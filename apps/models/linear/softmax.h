@@ -24,7 +24,7 @@
 
 namespace hemiola {
 
-// What predictions need besides the weights. Its text has a line with the classes, then a line
+// What predictions need besides the weights. text() has a line with the classes, then a line
 // "FEATURE CENTRE" for each centre that is not 0.
 struct SoftmaxForm {
   std::vector<float> classes;  // the labels, in ascending order
@@ -42,10 +42,12 @@ void to_probabilities(std::span<float> scores);
 // Computes the metrics log_loss and accuracy.
 struct SoftmaxQuality {
   static constexpr size_t kSums = 3;  // the first counts the examples
+  // Adds one example, whose true class has the index `right`.
   static void add(std::span<double> sums, std::span<const float> probabilities, size_t right);
   static std::vector<Metric> metrics(std::span<const double> sums);
 };
 
+// The training and evaluation code. models/task.h describes the overridden methods.
 class SoftmaxTask : public WeightsTask {
  public:
   // REQUIRES: the examples outlive the task, and options.schedule.epochs is set. Throws Error if
@@ -55,6 +57,7 @@ class SoftmaxTask : public WeightsTask {
       : SoftmaxTask(ExampleRows(data.train, data.weight), ExampleRows(data.test), options) {}
 
   std::vector<TableSpec> tables() const override;
+  // Writes the text that is saved with the model.
   void known(const std::function<void(std::string_view)>& write) const override {
     write(form_.text());
   }
@@ -62,7 +65,7 @@ class SoftmaxTask : public WeightsTask {
   BlockPlan plan(uint32_t workers) const override;
   LossSum train(const Work& work, Parameters& params) const override;
 
-  uint32_t evaluation_parts() const override;
+  uint32_t evaluation_parts() const override;  // how many pieces the workers share out
   size_t metric_sums() const override { return SoftmaxQuality::kSums; }
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
   std::vector<Metric> metrics(std::span<const double> sums) const override {
@@ -76,8 +79,9 @@ class SoftmaxTask : public WeightsTask {
   struct Feature {
     float per_size = 1;  // 1 / the typical distance of its values from their centre
     float penalty = 0;   // one example's share of the L2 penalty, in units of that distance
-    float uses = 0;
+    float uses = 0;      // the number of training examples that have it
   };
+  // One feature of an example, with its row of weights.
   struct Entry {
     float* row;
     float value;
@@ -87,9 +91,12 @@ class SoftmaxTask : public WeightsTask {
   void find_classes();
   void compute_feature_statistics();
   const ExampleRows& tested() const { return test_.rows() > 0 ? test_ : train_; }
+  // Predicts each of the `examples` of `set`, and passes its class probabilities to `use`.
   template <class Use>
   void for_probabilities(const ExampleRows& set, std::span<const uint32_t> examples, Access access,
                          Parameters& params, Use use) const;
+  // One AdaGrad step for an example. `slopes` are the derivatives of its loss with respect to the
+  // scores, and `latches` are the locks of the rows.
   void learn(std::span<const Entry> entries, std::span<const float> slopes, float rate,
              Latches& latches) const;
 

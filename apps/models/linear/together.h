@@ -10,7 +10,8 @@
 
 namespace hemiola {
 
-// By feature, its mean over the examples.
+// Returns the mean of each feature. Here and below, `examples` has the indices of the sample in
+// `data`, and `features` is the number of features.
 std::vector<float> mean_example(const SparseSpans& data, std::span<const uint32_t> examples,
                                 uint32_t features);
 

@@ -2,8 +2,8 @@
 // and how nodes merge their copies of it under the scheme `merge`, a variant of local SGD.
 //
 // The only table, "weights", has a row for each feature and then one for the bias. A row has a
-// weight for each output, and with AdaGrad one sum of squared gradients for all of them. The tasks
-// differ in how they compute a step; options.h says why.
+// weight for each output, and with AdaGrad one sum of squared gradients for all of them. The
+// subclasses differ in how they compute a step; options.h says why.
 #pragma once
 
 #include <utility>
@@ -16,6 +16,7 @@ namespace hemiola {
 
 class WeightsTask : public Task {
  public:
+  // What the rows stand for, so that a resumed run can match them if the data have grown.
   std::vector<std::vector<RowKind>> row_kinds() const final {
     return {{{"feature", features_}, {"bias", 1}}};
   }
@@ -34,7 +35,9 @@ class WeightsTask : public Task {
     return spec;
   }
 
-  // `rate` is as in MergePlan. `uses` says for each row how many examples have it.
+  // `rate` is the learning rate, times the number of rows that move one example's prediction in the
+  // same direction. `uses` says for each row how many examples have its feature. Rows with more
+  // uses are merged more often.
   static MergePlan adagrad_merge_plan(float rate, std::vector<float> uses) {
     constexpr float kUsesBetweenMerges = 5;  // with 50, 16 nodes learn 3 % worse
     return {.rule = MergePlan::Rule::adagrad,

@@ -2,8 +2,8 @@
 //
 // Blocks in different rows and different columns of the grid share no parameters, so workers can
 // train on them in parallel. With n groups, id r is in group r mod n. Neighbouring ids, which are
-// often similarly popular, thus land in different groups, and a row's key follows from its index
-// within its group.
+// often similarly popular, thus land in different groups, and an id can be computed from its group
+// and its index within that group.
 #pragma once
 
 #include <cstdint>
@@ -25,9 +25,11 @@ struct RatingSpans {
 
 class MfCut {
  public:
-  // The order of ratings within a block depends on the seed. REQUIRES: it has no blocks yet.
+  // The order of ratings within a block depends on the seed. REQUIRES: this object has no blocks
+  // yet.
   void cut(const RatingSpans& ratings, uint32_t user_groups, uint32_t item_groups, uint64_t seed);
 
+  // Lists the members that are stored in the cache of parsed data.
   template <class Fields>  // DataFields (data/cache/data_cache.h)
   void fields(Fields& f) {
     f("user_groups", user_groups_), f("item_groups", item_groups_), f("mean", mean_);

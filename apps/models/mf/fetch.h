@@ -26,14 +26,15 @@ class MfFetch {
  public:
   MfFetch(TableId table, const MfGroup& users, const MfGroup& items);
 
-  // Finds the rows of a batch, each once.
+  // Collects the keys of the rows that a batch uses, without duplicates.
   void find(std::span<const MfRating> batch);
   // The keys from find().
   std::span<const Key> keys() const { return keys_; }
 
-  // Fetches the rows from find(). The pointers stay valid until the next step, even if find() is
-  // called again meanwhile.
+  // Fetches the rows from find(). The pointers stay valid until the worker's next training step,
+  // even if find() is called again meanwhile.
   void fetch(Parameters& params);
+  // The addresses of the fetched rows, by index within the group.
   RowPlaces users() const { return {user_at_.data()}; }
   RowPlaces items() const { return {item_at_.data()}; }
 
@@ -41,7 +42,7 @@ class MfFetch {
   TableId table_;
   MfGroup users_;
   MfGroup items_;
-  uint32_t batches_ = 0;
+  uint32_t batches_ = 0;                     // calls of find() so far
   size_t users_found_ = 0;                   // users in keys_; the rest are items
   std::vector<uint32_t> user_in_, item_in_;  // by row: the last batch that used it, counted from 1
   std::vector<float*> user_at_, item_at_;

@@ -1,5 +1,6 @@
-// The inner loop of matrix factorisation, for each instruction set. No inline functions here, see
-// kernels/vec_kernels.h.
+// The inner loop of matrix factorisation, for each instruction set. This header must not contain
+// inline functions, because files that are compiled for different instruction sets include it
+// (kernels/vec_kernels.h).
 #pragma once
 
 #include "hemiola/kernels/row_places.h"
@@ -7,12 +8,13 @@
 namespace hemiola {
 
 struct MfRating {
-  unsigned user = 0;  // row numbers in RowPlaces
+  unsigned user = 0;  // `user` and `item` are row indices in the kernels' `users` and `items`
   unsigned item = 0;
   float value = 0;
 };
 
-// A row has the factors, the bias (optional), and with AdaGrad a sum of squared gradients.
+// The settings of a gradient step. The row of a user or an item has the factors, the bias
+// (optional), and with AdaGrad a sum of squared gradients.
 struct MfStep {
   size_t factors = 0;
   bool biases = false;
@@ -22,7 +24,7 @@ struct MfStep {
   float l2 = 0;
   float bias_l2 = 0;
   float mean = 0;      // subtracted from each rating
-  float per_unit = 1;  // then it is multiplied by this
+  float per_unit = 1;  // each rating is multiplied by this after `mean` is subtracted
 };
 
 struct MfKernels {

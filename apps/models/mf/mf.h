@@ -4,8 +4,10 @@
 //
 // There is one table, "factors", with a row for each user and then one for each item. A row has the
 // factors, the bias, and with AdaGrad the sum of its squared gradients (simd.cc cites the paper).
+// `mean` and `unit` normalise the ratings (MfScale).
 //
-// The ratings are divided into a grid of blocks (cut.h). A block reaches its rows in one of three
+// The ratings are divided into a grid of blocks, called the *cut* (cut.h). A block has the ratings
+// of one group of users for one group of items. Training reaches a block's rows in one of three
 // ways: directly if the whole table is on this node, by fetching them for each batch (fetch.h), or
 // as two whole partitions under the scheme `rotate`. In that scheme, as in DSGD, partitions (groups
 // of rows) move to the node that needs them next.
@@ -38,7 +40,7 @@ struct MfOptions {
   uint32_t factors = 16;
   bool biases = true;
   Optimizer optimizer = Optimizer::adagrad;
-  float rate = 0;  // 0: usual_rate()
+  float rate = 0;  // the learning rate; 0: usual_rate()
   RateSchedule schedule;
   float l2 = 0.05f;          // each rating adds this penalty for its two rows
   float bias_l2 = 0.02f;     // the same for their biases
@@ -48,9 +50,10 @@ struct MfOptions {
   // Ratings in a step. 0 means a whole block, or with several workers about 1 % of a worker's
   // ratings, which limits the harm of stale rows.
   uint32_t batch = 0;
-  uint32_t groups = 0;   // of users, and of items; 0: depends on `workers` and the data
-  uint32_t workers = 1;  // for groups = 0: this many blocks can be trained at the same time
-  Parallelism parallelism;
+  // How many groups of users, and of items; 0: chosen from `workers` and the data.
+  uint32_t groups = 0;
+  uint32_t workers = 1;     // for groups = 0: this many blocks can be trained at the same time
+  Parallelism parallelism;  // how many workers there are, and how they synchronise
   uint64_t seed = 1;
 
   float usual_rate() const { return optimizer == Optimizer::adagrad ? 0.05f : 0.01f; }
@@ -61,6 +64,7 @@ struct MfData {
   RatingSpans test;   // must outlive the task
   uint32_t users = 0;
   uint32_t items = 0;
+  // Recommendations leave out the items that a user has already rated.
   bool knows_test = false;           // whether the items of `test` also count as already rated
   std::vector<UserItem> known = {};  // further pairs that count as already rated
 };
@@ -76,6 +80,7 @@ std::pair<uint32_t, uint32_t> groups_for(const MfData& data, const MfOptions& op
 void cut_for(const MfData& data, const MfOptions& options, MfCut& cut);
 void cut_test_for(const MfData& data, const MfOptions& options, MfCut& cut);
 
+// The training and evaluation code. models/task.h describes the overridden methods.
 class MfTask : public Task {
  public:
   // `cut` and `test` are what cut_for() and cut_test_for() have made of the same data; without them
@@ -91,7 +96,7 @@ class MfTask : public Task {
   // The numbers that are saved with the model: users, items, factors, biases (0 or 1), mean and
   // unit.
   std::map<std::string, double> facts() const override;
-  // Writes the rated items of each user, in the format of KnownItems.
+  // Writes the rated items of each user, which are saved with the model (models/known_items.h).
   void known(const std::function<void(std::string_view)>& write) const override;
   // Depends on MfOptions::workers, not on the argument.
   BlockPlan plan(uint32_t workers) const override;
@@ -104,7 +109,8 @@ class MfTask : public Task {
     return {MergePlan::Rule::adagrad, 2 * options_.rate, 1};
   }
 
-  // Each group of the side that stays is evaluated in one or more parts.
+  // An evaluation is divided into parts, which the workers share out. Each group of the side that
+  // stays (see items_stay()) makes one or more parts.
   uint32_t evaluation_parts() const override { return staying_groups() * parts_of_group_; }
   Key partition_for(uint32_t part) const override { return Key{part / parts_of_group_}; }
   size_t metric_sums() const override { return 2; }
@@ -115,23 +121,29 @@ class MfTask : public Task {
   MfCut& cut() { return cut_; }
 
  private:
+  // The parameters of the training kernel for this learning rate.
   MfStep step_for(float rate) const;
+  // Converts a squared error from normalised ratings back to the original scale.
   double squared_units(double sum) const { return sum * scale_.unit * scale_.unit; }
   uint32_t staying_groups() const { return items_stay_ ? cut_.item_groups() : cut_.user_groups(); }
+  // These return the keys of the rows in one of `groups` groups.
   MfGroup user_group(uint32_t group, uint32_t groups) const;
   MfGroup user_group(uint32_t group) const { return user_group(group, cut_.user_groups()); }
   MfGroup item_group(uint32_t group, uint32_t groups) const;
   MfGroup item_group(uint32_t group) const { return item_group(group, cut_.item_groups()); }
+  // This, train_rotating() and train_fetched() train a block in the three ways described at the
+  // top.
   double train_direct(uint32_t block, const MfStep& step, Parameters::Direct rows,
                       Parameters& params) const;
   bool rotates() const { return options_.parallelism.rotating_nodes > 1; }
-  std::array<Key, 2> partitions_of(uint32_t block) const;  // by table
+  std::array<Key, 2> partitions_of(uint32_t block) const;  // the one that stays is first
   std::pair<RowPlaces, RowPlaces> partition_rows(uint32_t block, Access access,
                                                  Parameters& params) const;
   double train_rotating(const Work& work, const MfStep& step, Parameters& params) const;
   double train_fetched(uint32_t block, const MfStep& step, Parameters& params) const;
   double squared_error(std::span<const MfRating> ratings, const MfGroup& users,
                        const MfGroup& items, Parameters& params) const;
+  // Trains on some ratings of a block, and locks their rows with `latches` if that is needed.
   double train_part(std::span<const MfRating> part, const RowPlaces& users, const RowPlaces& items,
                     const MfStep& step, Latches& latches) const;
 

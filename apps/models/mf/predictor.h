@@ -7,6 +7,7 @@
 
 namespace hemiola {
 
+// UserItems is the interface for queries about users and items.
 std::unique_ptr<UserItems> rating_predictor(const ModelReader& model);
 
 }  // namespace hemiola

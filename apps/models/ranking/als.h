@@ -1,7 +1,8 @@
-// Ranking by alternating least squares. A *click* is any sign that a user likes an item. Epochs
-// alternate: one fits each user's row while the items are fixed (least_squares.h), and the next
-// fits each item's row while the users are fixed. No worker reads a row that another one changes,
-// so the result is the same for any number of workers.
+// Learns to rank items for users, by matrix factorisation with alternating least squares. A *row*
+// is the factor vector of a user or an item. A *click* is any sign that a user likes an item.
+// Epochs alternate: one fits each user's row while the items are fixed (least_squares.h), and the
+// next fits each item's row while the users are fixed. No worker reads a row that another one
+// changes, so the trained model is the same for any number of workers.
 #pragma once
 
 #include "models/ranking/least_squares.h"
@@ -13,10 +14,11 @@ class AlsTask final : public RankingTask {
  public:
   AlsTask(Clicks clicks, std::optional<Clicks> tested, const RankingOptions& options);
 
+  // Named numbers that are saved with the model.
   std::map<std::string, double> facts() const override;
   // Under the scheme `merge`, nodes train their own copies of the model and combine their changes.
-  // This rule sums the changes, so an update that only one node has made is not diluted. Nodes need
-  // not merge before the end of an epoch.
+  // This rule sums the changes, so an update that only one node has made is not diluted. `times` is
+  // all zeros, so rows are merged only at the end of an epoch.
   MergePlan merge_plan() const override {
     return {.rule = MergePlan::Rule::short_sum, .times = {std::vector<float>(users_ + items_)}};
   }
@@ -27,15 +29,17 @@ class AlsTask final : public RankingTask {
 
  private:
   size_t begin_of(uint32_t block) const { return clicks_.size() * block / blocks_; }
+  // This worker's solver for the epoch, built on first use from the rows that are fixed in it.
   LeastSquares& squares_for(uint32_t epoch, Parameters& params) const;
 
-  Clicks by_item_;
-  // The clicks that only the resumed run had (options.known). A row with new clicks is fitted to
-  // these too, or it would forget them. The blocks do not depend on them, because a node may not
-  // have access to the resumed model.
+  Clicks by_item_;  // the clicks, with users and items swapped
+  // If this run resumes an earlier one: the clicks that were only in the earlier data
+  // (options.known). A row with new clicks is fitted to these too, or it would forget them. The
+  // blocks do not depend on them, because a node may not have access to the resumed model.
   Clicks earlier_, earlier_by_item_;
-  // l2 times the mean of sqrt(clicks per user) and sqrt(clicks per item). The singular values of a
-  // random click matrix grow in this way, and the penalty suppresses the small singular values.
+  // The weight of the L2 penalty: the setting l2 times the mean of sqrt(clicks per user) and
+  // sqrt(clicks per item). The singular values of a random click matrix grow in this way, and the
+  // penalty suppresses the small singular values.
   float penalty_ = 0;
 };
 

@@ -5,7 +5,8 @@
 // negative: Zhang et al., Optimizing Top-N Collaborative Filtering via Dynamic Negative Item
 // Sampling (SIGIR 2013).
 //
-// In each row, AdaGrad's sum of squared gradients follows the factors.
+// Each user and each item has a row with its embedding, followed by AdaGrad's sum of squared
+// gradients.
 #pragma once
 
 #include "models/ranking/ranking.h"
@@ -19,7 +20,8 @@ class BprTask final : public RankingTask {
   static RankingOptions usual() { return {.l2 = 0.03f, .rate = 0.2f, .batch = 512}; }
 
   std::vector<TableSpec> tables() const override;
-  std::vector<SamplerSpec> samplers() const override;
+  std::vector<SamplerSpec> samplers() const override;  // how negatives are drawn
+  // How nodes combine their updates when each trains its own copy of the model (merge_plan.h).
   MergePlan merge_plan() const override { return {MergePlan::Rule::adagrad, 3 * options_.rate, 1}; }
   // Each block (unit of work) has all clicks of its users, so no other worker changes their rows.
   BlockPlan plan(uint32_t workers) const override;

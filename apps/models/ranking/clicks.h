@@ -64,8 +64,10 @@ class Clicks {
   }
 
  private:
+  // Builds the matrix from the clicks that `each_click` enumerates.
   template <class EachClick>
   void fill(uint32_t users, uint32_t items, const EachClick& each_click);
+  // The index of a click in items_.
   size_t place_of(uint32_t user, uint32_t item) const {
     return first_[user] + count_up_to(of(user), item) - 1;
   }

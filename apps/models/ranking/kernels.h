@@ -1,5 +1,5 @@
-// The inner loops of the recommender `ranking` (ranking.h), for each instruction set. No inline
-// functions here, see kernels/vec_kernels.h.
+// The inner loops of the recommender `ranking` (ranking.h), compiled once for each instruction set.
+// This header must not define inline functions; kernels/vec_kernels.h says why.
 #pragma once
 
 #include <cstddef>
@@ -10,9 +10,9 @@ namespace hemiola {
 constexpr size_t kRankedAtOnce = 512;
 
 struct RankingStep {
-  size_t factors = 0;  // in a row, AdaGrad's sum of squared gradients follows them
+  size_t factors = 0;  // a row has this many, followed by AdaGrad's sum of squared gradients
   float rate = 0, l2 = 0;
-  float first = 0;  // what AdaGrad adds to its sums
+  float first = 0;  // added to that sum before its square root is taken
 };
 
 struct RankingKernels {
@@ -22,7 +22,7 @@ struct RankingKernels {
   void (*score)(const float* one, float* const* rows, size_t n, size_t factors,
                 float* out) = nullptr;
   // out[u * kRankedAtOnce + i] = users[u] . items[i], for m users and n <= kRankedAtOnce items;
-  // a result does not depend on its position. `room` is scratch memory for kRankedAtOnce rows.
+  // rounding does not depend on u or i. `room` is scratch memory for kRankedAtOnce rows.
   void (*score_all)(float* const* users, size_t m, float* const* items, size_t n, size_t factors,
                     float* room, float* out) = nullptr;
   // How many of n scores are at least `least`.
@@ -31,8 +31,8 @@ struct RankingKernels {
   void (*add)(const float* weights, float* const* rows, size_t n, size_t factors,
               float* sum) = nullptr;
   // Computes a gradient step for the rows of the user, the clicked item and the negative item, and
-  // adds it to the three rows of `to`, which may be the same ones. `pull` is minus the derivative
-  // of the loss with respect to the difference of the scores.
+  // adds it to the three rows of `to`, which may be `rows` themselves. `pull` is minus the
+  // derivative of the loss with respect to the difference of the scores.
   void (*step)(float* const* rows, float pull, const RankingStep& step, float* const* to) = nullptr;
 };
 

@@ -5,11 +5,11 @@
 //   sum over its clicks of weight * (1 - s)^2  +  unclicked * sum over the rest of s^2
 //     +  penalty * |row|^2
 //
-// The sum of the fixed rows' outer products stands for all of them, so the work grows only with the
-// clicks: Hu, Koren, Volinsky, Collaborative Filtering for Implicit Feedback Datasets (ICDM 2008).
-// A few steps of the conjugate gradient method are accurate enough: Takacs, Pilaszy, Tikk,
-// Applications of the Conjugate Gradient Method for Implicit Feedback Collaborative Filtering
-// (RecSys 2011).
+// The sum over all fixed rows is computed from the sum of their outer products (the Gram matrix),
+// so the work for one row grows only with its clicks: Hu, Koren, Volinsky, Collaborative Filtering
+// for Implicit Feedback Datasets (ICDM 2008). A few steps of the conjugate gradient method are
+// accurate enough: Takacs, Pilaszy, Tikk, Applications of the Conjugate Gradient Method for
+// Implicit Feedback Collaborative Filtering (RecSys 2011).
 //
 // Thread safety: belongs to one thread.
 #pragma once
@@ -23,10 +23,11 @@ class LeastSquares {
  public:
   using Rows = std::span<float* const>;
 
+  // `factors` is the length of a row. The other two are the constants of the loss above.
   LeastSquares(size_t factors, float unclicked, float penalty);
   LeastSquares(const LeastSquares&) = delete;
 
-  // Adds fixed rows.
+  // Adds fixed rows to the Gram matrix.
   void add_others(Rows others);
 
   struct Solution {
@@ -34,18 +35,21 @@ class LeastSquares {
     float loss;                     // before the change, without the penalty
   };
   // Returns the change of `row` after `steps` conjugate gradient steps; as many steps as there are
-  // factors reach the minimum. `weights` are those of the first clicks, and the others have the
-  // weight 1. REQUIRES: the rows `clicked` were passed to add_others().
+  // factors reach the minimum. The first weights.size() clicks have these `weights`, and the
+  // remaining ones have the weight 1. REQUIRES: the rows `clicked` were passed to add_others().
   Solution solve(const float* row, Rows clicked, size_t steps, std::span<const float> weights = {});
 
  private:
+  // Sets `slope` to half the gradient of the loss at `row`, with `wanted` as the target score of a
+  // click. Returns the weighted sum of the clicks' scores.
   float slope_at(const float* row, Rows clicked, std::span<const float> weights, float wanted,
                  std::vector<float>& slope) const;
 
   const size_t factors_;
   const float unclicked_, penalty_;
-  std::vector<float> square_;  // unclicked * the outer products, and the penalty on the diagonal
+  std::vector<float> square_;  // unclicked * the Gram matrix, plus the penalty on the diagonal
   std::vector<float*> square_rows_;  // of square_
+  // The conjugate gradient method's solution, residual, search direction, and matrix * direction.
   std::vector<float> change_, slope_, direction_, curvature_;
 };
 

@@ -1,6 +1,7 @@
 // Recommendation from implicit feedback, which this folder calls clicks. An item's score for a user
 // is the dot product of their rows, and clicked items should score higher than others. RankingTask
-// has the tables and the evaluation; als.h and bpr.h are two ways to train it.
+// has the tables and the evaluation; it is trained by alternating least squares (als.h) or by
+// Bayesian personalised ranking (bpr.h).
 //
 // There is one table of parameters, "factors". It has a row for each user, then one for each item.
 #pragma once
@@ -16,24 +17,24 @@
 
 namespace hemiola {
 
-// The defaults are those of als.h.
+// A comment that begins with "als" or "bpr" applies only to that method. The defaults suit als.
 struct RankingOptions {
   uint32_t factors = 32;
-  float min_rating = 0;     // a rating below this does not count as a click
-  bool weighted = false;    // a rating is the weight of its click
-  float unclicked = 0.1f;   // als: the weight of a pair without a click
-  uint32_t negatives = 8;   // bpr: drawn for each click
-  float l2 = 0.7f;          // see AlsTask::penalty_; bpr: for each click's three rows
-  float rate = 1;           // als: the share of the step towards a row's best values that is taken
-  uint32_t batch = 4096;    // clicks in a step
-  bool knows_test = false;  // whether test clicks also count as already seen
-  std::vector<UserItem> known;  // further pairs that count as already seen, sorted
+  float min_rating = 0;         // a rating below this does not count as a click
+  bool weighted = false;        // a rating is the weight of its click
+  float unclicked = 0.1f;       // als: the weight of a pair without a click
+  uint32_t negatives = 8;       // bpr: negative items that are sampled for each click
+  float l2 = 0.7f;              // the L2 penalty; als scales it (AlsTask::penalty_), bpr does not
+  float rate = 1;               // als: how far a row moves towards its least-squares solution
+  uint32_t batch = 4096;        // clicks in a step
+  bool knows_test = false;      // whether known() also lists the test clicks
+  std::vector<UserItem> known;  // further pairs that known() lists, sorted
   Parallelism parallelism;
   uint64_t seed = 1;
 };
 
-// The score of an item that cannot be recommended. A test click on it is a miss, even if there are
-// too few other items to fill the list.
+// The score of an item that cannot be recommended. A test click on it counts as a miss, even if
+// there are too few other items to fill the list of recommendations.
 inline constexpr float kUnknownItemScore = -1e30F;
 
 class RankingTask : public Task {
@@ -45,12 +46,15 @@ class RankingTask : public Task {
   std::vector<std::vector<RowKind>> row_kinds() const override {
     return {{{"user", users_}, {"item", items_}}};
   }
+  // Named numbers that are saved with the model because predictions need them.
   std::map<std::string, double> facts() const override;
-  // Writes the clicked items of each user, in the format of KnownItems.
+  // Writes the clicked items of each user, in the format of KnownItems. They are saved with the
+  // model, so that it does not recommend items that a user has already seen.
   void known(const std::function<void(std::string_view)>& write) const override;
 
   // The evaluation ranks each user's test items among the items that other users, but not this one,
-  // clicked in the training set. It uses at most 10,000 users.
+  // clicked in the training set. It uses at most 10,000 users. Workers evaluate the parts
+  // separately, and metrics() gets the total of their `sums`.
 
   uint32_t evaluation_parts() const override;
   size_t metric_sums() const override;
@@ -66,6 +70,7 @@ class RankingTask : public Task {
   static constexpr TableId kFactors{0};
 
   Key item_key(uint32_t item) const { return Key{users_ + item}; }
+  // Fetches the rows with these keys, and stores a pointer to each in `out`.
   static void find_rows(std::span<const Key> keys, Access access, Parameters& params,
                         std::vector<float*>& out);
   static LossSum finite(LossSum loss, const Work& work);  // throws Error if the loss is not finite
@@ -73,6 +78,7 @@ class RankingTask : public Task {
   RankingOptions options_;
   const uint32_t users_, items_;
   Clicks clicks_;
+  // The number of blocks (units of work that workers are assigned) in an epoch.
   uint32_t blocks_ = 1;
 
  private:

@@ -20,7 +20,8 @@ inline void add(Ratings& to, uint32_t user, uint32_t item) {
 }
 
 // Users and items belong to five communities ("circles"). Nine of ten clicks are drawn from the
-// user's own community, and the others from all.
+// user's own community, and the others from all. Each user has `clicks` clicks, a fifth of which go
+// into the test set.
 inline RatingsSplit circles(uint32_t users, uint32_t items, uint32_t clicks) {
   RatingsSplit split;
   Random random(7);
@@ -33,12 +34,15 @@ inline RatingsSplit circles(uint32_t users, uint32_t items, uint32_t clicks) {
   return split;
 }
 
+// Makes the training code for these clicks; by default that of alternating least squares.
 template <class Kind = AlsTask>
 Kind ranking_of(const RatingsSplit& split, const RankingOptions& options) {
   const Clicks clicks(split.train, options.min_rating);
   return {clicks, Clicks(split.test, options.min_rating, clicks), options};
 }
 
+// One worker with its own tables. With `by_pointer` it looks up each row by its key, as it would if
+// rows were on other nodes.
 struct Learner {
   explicit Learner(const RankingTask& of, bool by_pointer = false)
       : task(of),
@@ -53,6 +57,7 @@ struct Learner {
     }
     return sum;
   }
+  // Evaluates the model, and returns the metrics by name.
   std::map<std::string, double> measured() {
     std::vector<double> sums(task.metric_sums());
     for (uint32_t p = 0; p < task.evaluation_parts(); ++p) task.evaluate(p, params, sums);

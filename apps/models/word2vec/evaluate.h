@@ -39,6 +39,8 @@ class WordEvaluation {
   WordEvaluation(const WordQuestions& questions, TableId table, uint32_t dim, uint32_t words,
                  uint32_t analogy_words, const Word2VecKernels& kernels);
 
+  // evaluate() adds the counts of one part to `sums`, which has an entry for each analogy and each
+  // pair. metrics() takes the total over all parts.
   uint32_t parts() const;
   size_t sums() const { return analogies_.size() + pairs_.size(); }
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const;
@@ -50,14 +52,18 @@ class WordEvaluation {
   using Four = std::array<uint32_t, 4>;
   struct Asked;  // the analogies' vectors
 
+  // Fills asked_ and places_.
   void find_places();
+  // Computes b - a + c for each analogy, and its dot product with d.
   void ask(Parameters& params, Asked& asked) const;
+  // Counts for each analogy the words in [first, last) that have a larger cosine than d.
   void rank(uint32_t first, uint32_t last, Parameters& params, std::span<double> sums) const;
+  // Adds the cosine of each of pairs_ to `sums`.
   void compare(Parameters& params, std::span<double> sums) const;
 
   TableId table_;
   uint32_t dim_;
-  uint32_t answers_;             // words 0 .. answers_ - 1
+  uint32_t answers_;             // only words 0 .. answers_ - 1 can be answers
   std::vector<Four> analogies_;  // first the semantic ones
   size_t semantic_ = 0;
   std::vector<Key> asked_;                      // the words of all analogies, each once

@@ -14,14 +14,17 @@ namespace hemiola {
 
 class HeldOutText {
  public:
-  // `windows` are those of the held-out sentences. Each pair of words gets `draws` negative
-  // samples, which are the same in every evaluation.
+  // `windows` yields the context windows of the held-out sentences, and `negatives` is the
+  // distribution of negative samples. Each pair of words gets `draws` negative samples, which are
+  // the same in every evaluation.
   HeldOutText(Word2VecWindows windows, const SamplerSpec& negatives, uint32_t draws, uint32_t dim,
               uint64_t seed, const Word2VecKernels& kernels);
 
-  // The number of evaluation parts, which cover at most 100,000 words. It is 0 if there are none.
+  // The evaluation covers at most 100,000 words, in parts of 5,000 that the workers share out.
+  // Returns the number of parts.
   uint32_t parts() const;
   static constexpr size_t kSums = 2;  // the loss, and the number of words
+  // Adds the kSums statistics of one part to `sums`. `params` gives access to the word vectors.
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const;
 
  private:

@@ -1,20 +1,22 @@
-// The inner loop of skip-gram with negative sampling, for each instruction set. No inline functions
-// here, see kernels/vec_kernels.h.
+// The inner loop of skip-gram with negative sampling, compiled once for each instruction set. This
+// header must not define inline functions; kernels/vec_kernels.h says why. A *row* is a word's
+// input vector x or its output vector y.
 #pragma once
 
 #include "hemiola/kernels/row_places.h"
 
 namespace hemiola {
 
-// Groups of pairs that share their output rows. Group g has the next counts[g] rows of `inputs`,
-// and outputs[g * width ..]: the positive word, then width - 1 negative samples. A sample equal to
-// the positive is skipped. If RowPlaces::at is set, at[i] is the row of inputs[i] or outputs[i].
+// Groups of training pairs (input word, output word) that share their output rows. Group g has the
+// next counts[g] rows of `inputs`, and outputs[g * width ..]: the positive word, then width - 1
+// negative samples. A sample equal to the positive is skipped. If RowPlaces::at is set, at[i] is
+// the row of inputs[i] or outputs[i].
 struct Word2VecGroups {
   const unsigned* inputs = nullptr;
   const unsigned* outputs = nullptr;
   const unsigned* counts = nullptr;  // null: one input row in each group
-  size_t size = 0;
-  size_t width = 0;  // REQUIRES: 1 .. kWord2VecWidest
+  size_t size = 0;                   // the number of groups
+  size_t width = 0;                  // REQUIRES: 1 .. kWord2VecWidest
 };
 
 inline constexpr size_t kWord2VecWidest = 64;
@@ -28,9 +30,9 @@ struct Word2VecKernels {
   static const Word2VecKernels plain, baseline, avx2, avx512;  // kernels/vec.h
 
   // A gradient step for each input row in turn, on it and all output rows of its group. Returns the
-  // loss before the steps: -log sigmoid(x.y) for true output rows, and -log sigmoid(-x.y) for drawn
-  // ones. Other threads may change the same rows; then single floats of their changes or ours may
-  // be lost.
+  // loss before the steps: -log sigmoid(x.y) for the positive word, and -log sigmoid(-x.y) for
+  // negative samples. Other threads may change the same rows; then single floats of their changes
+  // or ours may be lost.
   double (*train)(const Word2VecGroups& groups, const RowPlaces& input, const RowPlaces& output,
                   const Word2VecStep& step) = nullptr;
 

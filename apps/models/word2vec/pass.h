@@ -1,5 +1,5 @@
 // One worker's word2vec training on one block, which is a contiguous part of the text. It
-// prefetches rows and requests negative samples several steps ahead.
+// prefetches embedding rows and requests negative samples several steps ahead.
 #pragma once
 
 #include <deque>
@@ -14,11 +14,11 @@
 namespace hemiola {
 
 struct Word2VecShape {
-  uint32_t words = 0;
+  uint32_t words = 0;  // the size of the vocabulary
   uint32_t dim = 0;
-  uint32_t negatives = 0;
-  bool shared = false;  // the pairs of a centre word share their negatives
-  uint32_t lookahead = 0;
+  uint32_t negatives = 0;  // negative samples for each pair of a centre word and a neighbour
+  bool shared = false;     // the pairs of a centre word share their negatives
+  uint32_t lookahead = 0;  // how many steps ahead rows and samples are requested
 };
 
 class Word2VecPass {
@@ -34,19 +34,23 @@ class Word2VecPass {
   double train(float rate);
 
  private:
+  // A future step: its range of the text, and the request for its negative samples.
   struct Planned {
     Word2VecSpan span;
     Parameters::Samples samples;
   };
 
-  uint32_t draws(const Word2VecSpan& span) const;
+  uint32_t draws(const Word2VecSpan& span) const;  // the number of negative samples it needs
   // Requests the rows and negative samples for the step that is `ahead` steps from now.
   void announce(size_t ahead);
   void prefetch(const Block& block, const Word2VecSpan& span, size_t ahead);
+  // Draws the step's negative samples, and lists its words in inputs_, outputs_ and counts_.
   void lay_out(const Planned& step);
   void find_rows(TableId table, std::span<const uint32_t> words, std::vector<float*>& rows);
+  // Trains on the words that lay_out() has listed, and returns the loss.
   double train_laid_out(const Word2VecGroups& groups, const RowPlaces& input,
                         const RowPlaces& output, const Word2VecStep& step);
+  // The same for tables whose rows may be changed only under a latch (a short-term lock).
   double train_latched(const Word2VecGroups& groups, const RowPlaces& input,
                        const RowPlaces& output, const Word2VecStep& step);
 
@@ -55,15 +59,18 @@ class Word2VecPass {
   const Block& block_;
   const Block& next_;
   Parameters& params_;
+  // The input and output embeddings, if both are available as plain arrays on this node.
   std::optional<Parameters::Direct> input_, output_;
 
-  size_t now_ = 0;
+  size_t now_ = 0;               // the number of the next step within the block
   std::deque<Planned> planned_;  // steps from now_ on
   std::vector<Key> keys_;
+  // The step's words, in groups of pairs that share their outputs. Group g has counts_[g] words of
+  // inputs_ (one unless shape_.shared), and a centre word and its negatives in outputs_.
   std::vector<uint32_t> inputs_, outputs_, counts_;  // as in Word2VecGroups
   size_t groups_ = 0;
   std::vector<float*> input_rows_, output_rows_;  // of inputs_ and outputs_
-  std::vector<float> before_, change_;            // of one row
+  std::vector<float> before_, change_;            // an input row before its update, and the update
 };
 
 }  // namespace hemiola

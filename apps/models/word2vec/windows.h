@@ -11,9 +11,9 @@ namespace hemiola {
 
 class Word2VecWindows {
  public:
-  // See Word2VecData for the spans; the data must outlive this. With t = `subsample`, a word whose
-  // share s of the text exceeds t is kept with probability sqrt(t/s) + t/s, as in the original
-  // word2vec program. If t is 0, all words are kept.
+  // `tokens` is the text as word ids, and `counts` is each word's frequency. The data must outlive
+  // this. With t = `subsample`, a word whose share s of the text exceeds t is kept with probability
+  // sqrt(t/s) + t/s, as in the original word2vec program. If t is 0, all words are kept.
   Word2VecWindows(std::span<const uint32_t> tokens, std::span<const uint64_t> sentence_ends,
                   std::span<const uint64_t> counts, double subsample, uint32_t window,
                   uint64_t seed);
@@ -36,11 +36,13 @@ class Word2VecWindows {
   void fill(Block& block, uint32_t epoch, uint64_t begin, uint64_t end, uint32_t step) const;
 
  private:
+  // The random choices for one position of the text: whether its word is kept, and its window size.
   struct Chance {
     bool kept;
     uint8_t reach;
   };
   Chance chance(uint64_t epoch_seed, uint64_t place) const;
+  // These add the neighbouring words that precede `begin`, and those that follow `end`.
   void fill_before(Block& block, uint64_t epoch_seed, uint64_t begin) const;
   void fill_behind(Block& block, uint64_t epoch_seed, uint64_t end) const;
 

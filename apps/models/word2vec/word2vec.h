@@ -27,7 +27,8 @@ namespace hemiola {
 
 struct Word2VecOptions {
   // Which pairs of words share negatives. With `own` each pair has its own, as in the paper. With
-  // `window` all pairs of a centre word share them, which needs a fifth of the rows.
+  // `window` all pairs of a centre word share them, so that a step reads only about a fifth as many
+  // rows.
   enum class Sharing : uint8_t { own, window };
 
   uint32_t dim = 100;
@@ -39,16 +40,16 @@ struct Word2VecOptions {
                             // with less than some 100 occurrences; 0: none
   float init_scale = 4;     // input rows begin within +- init_scale / dim. The published program
                             // has 0.5, gensim 1; docs/models/word2vec.md compares them
-  float rate = 0.025f;      // at the start
+  float rate = 0.025f;      // the learning rate at the start
   float rate_end = 1e-4f;   // `rate` falls linearly to this share of itself over all epochs
-  uint32_t epochs = 5;      // the rate depends on it
+  uint32_t epochs = 5;      // the planned number, over which the rate falls
   uint32_t batch = 2048;    // words of the text in a step
   uint32_t lookahead = 8;   // rows and negatives are prefetched this many steps ahead
   // A block is the part of the text that a worker is assigned at once.
   uint32_t block = 0;               // words in a block; 0: depends on `workers` and the text
   uint32_t workers = 1;             // for block = 0
   uint32_t analogy_words = 30'000;  // analogies are limited to the most frequent words
-  Parallelism parallelism;
+  Parallelism parallelism;          // how many workers there are, and how they synchronise
   uint64_t seed = 1;
 };
 
@@ -57,12 +58,13 @@ struct Word2VecData {
   std::span<const uint32_t> tokens;         // the text
   std::span<const uint64_t> sentence_ends;  // places in `tokens`, ascending. Windows do not cross
                                             // them. Empty: there is one sentence
-  std::span<const uint64_t> counts;         // by word: how often it is in the text; not rising
-  WordQuestions questions;
+  std::span<const uint64_t> counts;         // by word: how often it is in the text; descending
+  WordQuestions questions;                  // analogies and word similarities for the evaluation
   std::span<const uint32_t> held_tokens = {};  // sentences that are held out for evaluation
   std::span<const uint64_t> held_ends = {};
 };
 
+// The training and evaluation code. models/task.h describes the overridden methods.
 class Word2VecTask : public Task {
  public:
   static constexpr TableId kInput{0};
@@ -83,9 +85,10 @@ class Word2VecTask : public Task {
   // over all pairs of words. Throws Error if it is no longer finite.
   LossSum train(const Work& work, Parameters& params) const override;
 
-  // The metrics analogy, semantic and syntactic are the shares of analogies answered correctly. A
-  // rank correlation for each similarity set follows. held_out_loss is the training loss on
-  // held-out sentences. Metrics without questions or sentences are left out.
+  // An evaluation is divided into parts, which the workers share out. The metrics analogy, semantic
+  // and syntactic are the shares of analogies answered correctly. A rank correlation for each
+  // similarity set follows. held_out_loss is the training loss on held-out sentences. Metrics
+  // without questions or sentences are left out.
   uint32_t evaluation_parts() const override {
     return evaluation_.parts() + (held_out_ ? held_out_->parts() : 0);
   }
@@ -100,8 +103,9 @@ class Word2VecTask : public Task {
   Word2VecOptions options_;
   Word2VecWindows windows_;
   WordEvaluation evaluation_;
-  std::vector<float> uses_;                            // by word, in an epoch
-  std::shared_ptr<const std::vector<float>> weights_;  // of the sampler
+  // By word: how often it is expected to occur in an epoch, after subsampling.
+  std::vector<float> uses_;
+  std::shared_ptr<const std::vector<float>> weights_;  // by word, for drawing negatives
   std::optional<const HeldOutText> held_out_;
   const Word2VecKernels& kernels_;
 };

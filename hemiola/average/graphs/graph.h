@@ -31,10 +31,12 @@ struct Graph {
   friend bool operator==(const Graph&, const Graph&) = default;
 };
 
-// Ignores edges from a worker to itself; duplicates count once. REQUIRES: all ends are below n.
+// Ignores edges from a worker to itself; duplicates count once. REQUIRES: both ends of every edge
+// are below n.
 Graph graph_of_edges(uint32_t n, std::vector<Edge> edges, bool directed = false);
 
-// Undirected: each edge once, a < b, sorted. Directed: from a to b, sorted.
+// Returns the edges in sorted order. An undirected edge occurs once, with a < b, and a directed one
+// leads from a to b.
 std::vector<Edge> edges_of(const Graph& graph);
 
 // The workers from which each worker receives, sorted.

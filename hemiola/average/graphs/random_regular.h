@@ -5,9 +5,10 @@
 
 namespace hemiola {
 
-// A random connected graph in which each worker has `degree` neighbours: a regular graph whose
-// edges are exchanged pairwise at random, many times each. If n * degree is odd, one worker has a
-// neighbour fewer; if n <= degree + 1, the graph is complete. REQUIRES: n > 0, degree >= 2.
+// A random connected graph of n workers, each with `degree` neighbours. It is made from a fixed
+// regular graph by swapping the ends of random pairs of edges many times. If n * degree is odd, one
+// worker has a neighbour fewer; if n <= degree + 1, the graph is complete. REQUIRES: n > 0, degree
+// >= 2.
 Graph random_regular(uint32_t n, uint32_t degree, uint64_t seed);
 
 }  // namespace hemiola

@@ -14,7 +14,8 @@
 namespace hemiola {
 
 // A setting as the user writes it: ring, torus, exponential, one-peer, random(4), complete, star,
-// tree, expander(4), file(PATH).
+// tree, expander(4), file(PATH). The number in parentheses is the degree: how many neighbours each
+// worker has. Below, n is the number of workers and i is one of them.
 struct Topology {
   enum class Kind : uint8_t {
     ring,
@@ -25,7 +26,7 @@ struct Topology {
     complete,
     star,      // worker 0 in the middle
     tree,      // binary, worker 0 at the root
-    expander,  // the fastest mixing of 16 random regular graphs
+    expander,  // of 16 random regular graphs, the one on which averaging converges fastest
     file,      // undirected edges from a file
   };
 
@@ -46,8 +47,8 @@ Topology parse_topology(std::string_view text);
 std::vector<Edge> parse_edges(std::string_view text, std::string_view name);
 
 // The graph of one round, of n workers. It is connected, except under one-peer, where only the
-// union of the rounds' graphs is. For random and expander see random_regular.h. Throws Error if the
-// edges of a file do not fit n workers or leave one out. REQUIRES: n > 0.
+// union of the rounds' graphs is. The graphs for random and expander are built in random_regular.h.
+// Throws Error if the edges of a file do not fit n workers or leave one out. REQUIRES: n > 0.
 Graph graph_of(const Topology& topology, uint32_t n, uint64_t round, uint64_t seed);
 
 // After how many rounds the graphs repeat: 1, and ceil(log2 n) for one-peer.

@@ -6,12 +6,12 @@
 // what the owner already knows of that block. Both ends keep the decoded sum, as in
 // schemes/link_copies.h, so the codec's error is part of the next difference. The owner returns
 // encoded deltas, and chooses its own delta so that all add up to zero. The sum over the group is
-// therefore preserved whatever the codec drops. There is no error feedback on the way back, which
-// is why require_codec_fits() allows only precise codecs.
+// therefore preserved whatever the codec drops. The deltas have no error feedback, so the scheme
+// accepts only precise codecs (require_codec_fits()).
 //
 // When two groups average with each other (a *trade*), the difference between the two groups' means
-// goes to all members of both. The two owners of a range encode it with the same random numbers, so
-// both groups apply the same difference.
+// goes to all members of both. Each range of values has an owner in either group, and these two
+// encode the difference with the same random numbers, so both groups apply the same difference.
 #pragma once
 
 #include <map>
@@ -45,18 +45,20 @@ class GroupCodec {
   Message pack(std::span<float> x, Random& random);
   // Throws std::runtime_error for an invalid message.
   void unpack(std::span<const std::byte> message, std::span<float> x) const;
-  // Random numbers for data that two workers must encode identically. Equal arguments give equal
-  // numbers on every worker.
+  // Random numbers for data that two workers must encode identically. `what` identifies the trade,
+  // and `stretch` the range of values. Equal arguments give equal numbers on every worker.
   Random draws_of(uint64_t what, uint64_t stretch) const {
     return Random(mix(basis_->seed, what, stretch));
   }
 
  private:
+  // Returns the entry of `copies` for this worker, and creates it if necessary.
   std::vector<float>& copy(std::map<WorkerId, std::vector<float>>& copies, WorkerId of);
 
   LinkBasis* basis_;
   Random random_;
-  std::map<WorkerId, std::vector<float>> sent_copies_, received_copies_;  // whole models, by worker
+  // The decoded sums for the whole model, by peer.
+  std::map<WorkerId, std::vector<float>> sent_copies_, received_copies_;
 };
 
 }  // namespace hemiola

@@ -1,6 +1,6 @@
 // The controller of a worker group (groups.h), which coordinates the averaging of the members'
 // copies of the model but never sees their values. A member is *ready* when it has finished a
-// training step.
+// training step, which it announces with the message `member_ready`.
 //
 // In a *round* the members average with each other, and in a *trade* two groups do. Either ends
 // with each participant adding a correction, its *delta*, to its copy of the model. The controller
@@ -26,7 +26,7 @@ struct GroupSettings {
   uint32_t trade_every = 1;  // in rounds; 0: never
   Duration patience{};       // after this time two ready members suffice; 0: no timeout
   uint64_t seed = 1;
-  bool model_to_all = false;  // a defect for tests: members that were not ready get the model too
+  bool model_to_all = false;  // a bug for tests: members that were not ready get the model too
 };
 
 class GroupController {
@@ -37,8 +37,8 @@ class GroupController {
     uint32_t sequence = 0;    // the number of its last member_ready
     bool ready = false;       // waits for a round
     bool idle = false;        // has no work left in pass `pass` over the data
-    uint32_t pass = 0;        // of its last message
-    uint32_t drained = 0;     // the last `sequence` answered with "nothing is in flight"
+    uint32_t pass = 0;        // the pass that its last message named
+    uint32_t drained = 0;     // the last `sequence` answered with "no round or trade is open"
     bool was_ready = false;   // when the last round began
     bool has_deltas = false;  // in the current round
     uint32_t round = 0;       // the last one it took part in
@@ -47,17 +47,19 @@ class GroupController {
     bool has_trade = false, took_trade = false;
     Instant ready_since;
     std::optional<Instant> released;  // when it was allowed to begin its current step
-    Duration computed;                // the total duration of `steps`
+    Duration computed;                // the total duration of the steps counted in `steps`
     uint32_t steps = 0;
   };
 
+  // `plan` assigns the job's workers to groups, and `group` is the number of this one.
   GroupController(GroupSender& sender, WorkerId self, GroupSettings settings, const GroupPlan& plan,
                   uint32_t group);
 
-  // Throws std::runtime_error for an invalid message. REQUIRES: it belongs to this plan.
+  // Throws std::runtime_error for an invalid message. REQUIRES: it was sent under the plan that
+  // this controller has.
   void on_message(const GroupMessage& message, Instant now);
-  // Declines a proposed trade. Also used for proposals from before the last regrouping, so that the
-  // other group does not wait for ever.
+  // Declines a proposed trade. Also used for proposals that were made before the workers were last
+  // assigned to new groups, so that the other group does not wait for ever.
   static void decline(GroupSender& sender, const GroupHead& proposal);
   void on_timer(Instant now) { try_close(now); }
 
@@ -67,7 +69,7 @@ class GroupController {
 
   uint32_t round() const { return round_; }
   const std::vector<MemberState>& members() const { return members_; }
-  // The reasons for the decisions since the last call.
+  // Why each round began, and how each proposed trade was answered, since the last call.
   std::vector<std::string> take_reasons() { return std::exchange(reasons_, {}); }
   // When on_timer should be called next, if at all.
   std::optional<Instant> take_alarm() { return std::exchange(alarm_, std::nullopt); }
@@ -87,10 +89,11 @@ class GroupController {
     TradeStage stage{};
     uint32_t by = 0;  // the group that began it
     uint32_t id = 0;
-    uint32_t other = 0;
+    uint32_t other = 0;  // the other group's number
     uint32_t other_size = 0;
-    std::vector<WorkerId> other_owners;
-    size_t left = 0;  // members that lack deltas; once closed, that have not taken them
+    std::vector<WorkerId> other_owners;  // its members that each hold a slice of its mean
+    size_t left = 0;  // members that lack deltas; once closed, that have not applied them
+    // Its `done` or `close`, and its `ended`, have come.
     bool other_ready = false, other_ended = false;
   };
   // The result of a round. Each of the `owners` holds one slice of it.
@@ -104,15 +107,18 @@ class GroupController {
   MemberState* find(WorkerId worker);
   bool is_idle(const MemberState& member) const { return member.idle && member.pass == pass_; }
   bool running() const { return trade_ && trade_->stage >= TradeStage::running; }
+  // The header of a message about the round or trade `id`, which the group `by` has begun.
   GroupHead head_of(GroupWork work, uint32_t by, uint32_t id) const;
   void send(Kind kind, GroupHead head, WorkerId to, std::span<const std::byte> tail = {});
 
   void on_ready(MemberState& member, const GroupMessage& message, Instant now);
   void on_done(MemberState& member, const GroupHead& head, Instant now);
   void on_ended(MemberState& member, const GroupHead& head);
+  // Handles a message from the controller of another group.
   void on_other(const GroupMessage& message, Instant now);
-  std::vector<uint32_t> available_members() const;
+  std::vector<uint32_t> available_members() const;  // indexes of the ready and the idle ones
   GroupState state(Instant now) const;
+  // Begins a round if the group need not wait for further members.
   void try_close(Instant now);
   void begin_round();
   void end_round(Instant now);
@@ -124,6 +130,7 @@ class GroupController {
   void run_trade();
   void try_close_trade();
   void try_end_trade();
+  // Once no round or trade is open, tells the idle members so.
   void announce_drained();
 
   GroupSender& sender_;
@@ -132,8 +139,8 @@ class GroupController {
   const GroupPlan plan_;
   const uint32_t group_;
   std::vector<MemberState> members_;
-  GroupMeetings meetings_;
-  uint32_t pass_ = 0;  // the latest; members that were idle in an earlier one work again
+  GroupMeetings meetings_;  // which members have averaged together, to detect a split of the group
+  uint32_t pass_ = 0;       // the latest; members that were idle in an earlier one work again
   uint32_t round_ = 0;
   uint32_t rounds_ = 0;  // since the last trade
   uint32_t proposals_ = 0;

@@ -1,11 +1,12 @@
-// groups(M, S): synchronous averaging within small groups of workers, and asynchronous averaging
-// between the groups.
+// The synchronisation scheme groups(M, S): synchronous averaging within small groups of workers,
+// and asynchronous averaging between the groups.
 //
 // Each worker trains its own copy of the model, whose floats are its *values*. It is *ready* when
 // it has finished a step. Waiting for all workers is slow when some straggle, so workers form
 // groups of about M, and a group averages as soon as S of its members are ready. See Yan, Shao:
 // Asynchronous Distributed Data Parallelism for Machine Learning (LearningSys 2015). Each worker is
-// a GroupMember, and the first worker of each group also runs its GroupController.
+// a GroupMember. The first worker of each group is also its *controller* (GroupController), which
+// coordinates it.
 //
 // A round within a group. Members report to the controller when they are ready, and it
 // announces who takes part. The model's values are cut into one slice per participant, as in US
@@ -19,8 +20,8 @@
 // mean is still spread over the owners of its blocks, and the two groups may have cut it
 // differently. So each owner exchanges values with those owners in the other group whose blocks
 // overlap its own. It computes the mean of both groups, weighted by their sizes, and sends the
-// members of its own group the delta from their group's mean to that. Either all members of both
-// groups apply it, or none.
+// members of its own group the delta from their group's mean to this joint mean. Either all members
+// of both groups apply it, or none.
 //
 // The deltas of a round or a trade add up to zero over the workers that apply them, whatever else
 // has changed the values meanwhile. The mean over all workers is therefore preserved.
@@ -42,6 +43,7 @@
 
 namespace hemiola {
 
+// Runs the scheme for the workers of one node, whose copies of the model are in `replica_group`.
 class GroupRounds final : public Strategy {
  public:
   explicit GroupRounds(ReplicaGroup& replica_group);
@@ -58,7 +60,7 @@ class GroupRounds final : public Strategy {
   }
   std::string waits_for(WorkerId worker) const override;
 
-  WorkerId first() const { return replica_group_.local()[0]; }
+  WorkerId first() const { return replica_group_.local()[0]; }  // this node's first worker
   // The following functions require a worker of this node.
   const GroupPlan& plan(WorkerId worker) const { return local_worker(worker).member.plan(); }
   std::span<const float> values(WorkerId worker) const { return replica_group_.values(worker); }
@@ -81,21 +83,24 @@ class GroupRounds final : public Strategy {
   }
 
   GroupSettings settings() const;
+  // Gives the worker a new GroupController if its plan makes it a controller, and otherwise none.
   void control(LocalWorker& s);
   void handle(LocalWorker& s, const GroupMessage& message, Instant now, Outbox& out);
   void handle_in_plan(LocalWorker& s, const GroupMessage& message, Instant now, Outbox& out);
+  // Does what a controller's last event has made due: sets a timer, reports speeds, or regroups.
   void after_control(LocalWorker& s, Instant now, Outbox& out);
-  void report(LocalWorker& s, Instant now);
+  void report(LocalWorker& s, Instant now);  // sends its members' step times to worker 0
   void on_speeds(const GroupMessage& message);
   void send_plan(Kind kind, WorkerId from, WorkerId to, uint32_t plan, const GroupPlan& next);
   GroupPlan read_plan(const GroupMessage& message) const;
+  // Adopts a new plan, and handles the messages that have waited for it.
   void enter(LocalWorker& s, GroupPlan plan, Instant now, Outbox& out);
 
   // The codec and its buffers, if values are sent compressed; otherwise nullptr.
   const std::unique_ptr<LinkBasis> basis_;
   GroupSender sender_;
-  std::vector<LocalWorker> workers_;  // of the local workers
-  std::optional<GroupSpeeds> speeds_;
+  std::vector<LocalWorker> workers_;   // of the local workers
+  std::optional<GroupSpeeds> speeds_;  // only on worker 0's node: the reported step times
   uint32_t pass_ = 0;
   uint64_t stale_ = 0;
 };

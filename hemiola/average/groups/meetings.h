@@ -1,10 +1,10 @@
 // Detects when a group of workers that average their models (groups.h) has split into parts that
 // never average with each other.
 //
-// If half of a group is enough for a round of averaging, two halves may alternate for ever and
-// drift apart. Exchanges with other groups do not help, because they move both halves alike. The
-// worker that coordinates the group therefore tracks which members have met in a round, directly or
-// through others, and delays a round that would prolong a split.
+// A round of averaging need not wait for all members. If half of a group is enough, two halves may
+// alternate for ever and drift apart. Exchanges with other groups do not help, because they move
+// both halves alike. The worker that coordinates the group therefore tracks which members have met
+// in a round, directly or through others, and delays a round that would prolong a split.
 #pragma once
 
 #include <cstdint>
@@ -17,17 +17,17 @@ class GroupMeetings {
  public:
   explicit GroupMeetings(uint32_t members);
 
-  // These members, by index, take part in a round.
+  // Records that these members, given by their indices in the group, take part in a round.
   void met(std::span<const uint32_t> members);
 
   // True if the group has split: these members have only met each other, and the absent ones only
-  // each other. The round should then wait for one of the absent. Never true if a round needs more
-  // than half of the group, nor because of a single slow member, since that member has not met
-  // anybody in a round without these members.
+  // each other. The round should then wait for one of the absent. It is never true if a round needs
+  // more than half of the group. A single slow member does not count as a split either: at least
+  // two of the absent members must have met each other.
   bool apart(std::span<const uint32_t> members) const;
 
  private:
-  // Rounds per member after which the history is cleared.
+  // The history is cleared when all members have met, or after kLongest * members rounds.
   static constexpr uint32_t kLongest = 4;
 
   // By member: the lowest member that it has met, directly or not.

@@ -1,5 +1,5 @@
 // One worker's part in averaging within its group (a *round*) and with another group (a *trade*).
-// groups.h describes the scheme.
+// This is the scheme `groups` (groups.h), in which each worker trains its own copy of the model.
 //
 // The model's values are cut into *blocks*, and each participant owns one. A member sends the
 // blocks of its values to their owners, averages the block that it owns, and collects the *deltas*
@@ -23,12 +23,12 @@ namespace hemiola {
 
 class GroupMember {
  public:
-  // Only for a test's deliberate defect: the sequence number that marks a member whose values the
-  // mean overwrites.
+  // A special value for the sequence number of a report, used only for a test's deliberate defect.
+  // It marks a member whose values are overwritten by the mean.
   static constexpr uint32_t kTakesAll = UINT32_MAX;
 
-  // `basis` holds the codec and its buffers. It must outlive this object, or be nullptr if values
-  // are not compressed.
+  // `replica_group` gives access to the workers' copies of the model. `basis` holds the codec and
+  // its buffers. It must outlive this object, or be nullptr if values are not compressed.
   GroupMember(ReplicaGroup& replica_group, GroupSender& sender, WorkerId self,
               std::shared_ptr<const GroupPlan> plan, LinkBasis* basis);
 
@@ -50,6 +50,7 @@ class GroupMember {
 
  private:
   static constexpr uint32_t kNobody = UINT32_MAX;
+  // Whether it is a round or a trade, the group that began it, and that group's number for it.
   using WorkKey = std::tuple<GroupWork, uint32_t, uint32_t>;
 
   // A round or a trade in progress. A *part* is what another worker has sent of the block that this
@@ -73,7 +74,7 @@ class GroupMember {
     double weight = 0;             // of the other group
   };
 
-  // This worker's block of the last mean that may be traded.
+  // This worker's block of the mean of the last round, which is kept for a trade.
   struct Mean {
     uint32_t round = 0;
     uint32_t index = 0;
@@ -84,11 +85,14 @@ class GroupMember {
   Block block(size_t index, const std::vector<WorkerId>& owners) const {
     return block_of(replica_group_.values(), index, owners.size());
   }
+  // A copy of the header `of`, addressed from this worker to `to`.
   GroupHead head_to(WorkerId to, const GroupHead& of) const;
   void send_report();
+  // Records that the controller has announced the work, and prepares to collect its deltas.
   void announce(Work& work);
   void begin_round(Work& work, const GroupMessage& message);
   void begin_trade(Work& work, const GroupMessage& message);
+  // Handles the messages in Work::early.
   void take_early(Work& work);
   void on_part(Work& work, const GroupMessage& message);
   void on_delta(Work& work, const GroupMessage& message);
@@ -101,6 +105,7 @@ class GroupMember {
   void send_encoded_deltas(const Work& work, const GroupHead& head);
   void send_trade_deltas(Work& work, const GroupHead& head);
   void send_encoded_trade_deltas(Work& work, const GroupHead& head);
+  // The controller has committed the work: adds the deltas to this worker's values.
   void end(Work work, const GroupMessage& message, Outbox& out);
 
   ReplicaGroup& replica_group_;
@@ -110,6 +115,8 @@ class GroupMember {
   std::shared_ptr<const GroupPlan> plan_;
   uint32_t group_ = 0;
   ReadyTail last_report_;
+  // The sequence number of the last report after which the controller has confirmed that nothing is
+  // in flight.
   uint32_t drained_ = 0;
   std::map<WorkKey, Work> works_;
   Mean mean_;

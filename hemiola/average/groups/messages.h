@@ -1,8 +1,11 @@
-// The messages of the scheme `groups` (groups.h), and how they are sent.
+// The messages of the synchronisation scheme `groups` (groups.h), and how they are sent. In that
+// scheme each worker trains its own copy of the model, and the workers average their copies in
+// groups.
 //
-// Members of a group average by cutting the model into *blocks*. The owner of a block computes its
-// mean and returns a *delta*, which is the correction that leads there. The group's *controller*
-// coordinates this. A *plan* is an assignment of workers to groups, and a "tail" is a payload.
+// Members of a group average by cutting the model into *blocks*. The member that owns a block
+// computes its mean, and sends each participant a *delta*, the correction that leads to that mean.
+// The group's *controller* coordinates this. A *plan* is a numbered assignment of workers to
+// groups, and a *tail* is the payload that follows a message's header.
 #pragma once
 
 #include <span>
@@ -15,7 +18,7 @@ namespace hemiola {
 
 // What members of a group do together.
 enum class GroupWork : uint32_t {
-  round,  // a round: the ready members take their mean
+  round,  // a round: the members that have finished a step take their mean
   trade,  // the group's mean is averaged with another group's
 };
 
@@ -50,13 +53,13 @@ struct GroupHead {
   uint32_t plan = 0;
   GroupWork work{};
   uint32_t group = 0;  // the one that began the work
-  uint32_t id = 0;     // of the work, counted by that group
+  uint32_t id = 0;     // the number of the round or trade, counted by that group
 };
 
 // A member has finished a step or, if `idle` is not 0, all its work in this pass over the data.
 struct ReadyTail {
   uint32_t sequence = 0;  // counts a worker's member_ready messages
-  uint32_t pass = 0;
+  uint32_t pass = 0;      // the number of the pass
   uint32_t idle = 0;
 };
 
@@ -96,6 +99,7 @@ class GroupSender {
     });
   }
 
+  // Parses a message that has arrived.
   GroupMessage take(const Envelope& message) const { return GroupMessage::of(message, place_); }
 
  private:

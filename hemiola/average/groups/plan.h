@@ -1,6 +1,7 @@
-// The decisions of the scheme `groups` (groups.h) as pure functions: who is in which group, when a
-// group begins a round of averaging, with which other group it averages (*trades*), and whether
-// regrouping by speed is worthwhile.
+// Under the synchronisation scheme `groups` (groups.h), workers average their models in small
+// groups. These pure functions make its decisions: who is in which group, when a group begins a
+// round of averaging, with which other group it averages (*trades*), and whether regrouping by
+// speed is worthwhile.
 #pragma once
 
 #include <cstdint>
@@ -28,7 +29,8 @@ struct GroupPlan {
 };
 
 // As few groups of about `members` as possible, whose sizes differ by at most one. Consecutive
-// workers share a group, so those of a node do. REQUIRES: n > 0, members > 0.
+// workers share a group, so the workers of one node tend to stay together. REQUIRES: n > 0, members
+// > 0.
 GroupPlan first_plan(uint32_t n, uint32_t members);
 
 // A plan with the same group sizes in which workers of similar speed share a group. Ties are broken
@@ -59,10 +61,11 @@ Regrouping decide_regrouping(const GroupPlan& plan, uint32_t enough,
 // What a controller knows of its group when it decides.
 struct GroupState {
   uint32_t members = 0;
-  uint32_t ready = 0;  // have ended a step and wait
-  uint32_t idle = 0;   // have no work left
-  uint32_t enough = 0;
-  bool apart = false;       // the available members have split from the others (meetings.h)
+  uint32_t ready = 0;   // have ended a step and wait
+  uint32_t idle = 0;    // have no work left
+  uint32_t enough = 0;  // how many members a round of averaging needs
+  // The members that are ready or idle have not averaged with the others for too long (meetings.h).
+  bool apart = false;
   bool asked = false;       // another group waits for this one's mean
   bool time_is_up = false;  // a ready member has waited too long
 };
@@ -88,7 +91,8 @@ struct Block {
   friend bool operator==(const Block&, const Block&) = default;
 };
 
-// Part `index` of `parts` nearly equal ones; some are empty if there are more parts than values.
+// Cuts `values` parameters into `parts` nearly equal ranges, and returns number `index`. Some are
+// empty if there are more parts than values.
 Block block_of(size_t values, size_t index, size_t parts);
 Block overlap(const Block& a, const Block& b);
 

@@ -1,4 +1,5 @@
-// Collects on worker 0 the step times that the groups of the scheme `groups` (groups.h) report, and
+// Under the synchronisation scheme `groups` (groups.h), workers average their models in small
+// groups. This class runs on worker 0. It collects the step times that the groups report, and
 // decides when to regroup the workers by speed.
 #pragma once
 
@@ -21,9 +22,10 @@ class GroupSpeeds {
   // `enough` is how many members of a group must have finished a step before the group averages.
   GroupSpeeds(GroupPlan plan, uint32_t enough, uint64_t seed);
 
-  // Records the times of one group, unless they belong to another plan (assignment of workers to
-  // groups). Returns true if it has found a better plan, which plan() returns from then on; all
-  // speeds must then be measured again. Throws std::runtime_error for an unknown worker.
+  // Records the times of one group, unless they were measured under a different plan (assignment of
+  // workers to groups); the argument `plan` is that plan's number. Returns true if it has found a
+  // better plan, which plan() returns from then on; all speeds must then be measured again. Throws
+  // std::runtime_error for an unknown worker.
   bool report(uint32_t plan, std::span<const StepTime> times);
 
   const GroupPlan& plan() const { return plan_; }

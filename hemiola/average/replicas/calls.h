@@ -26,7 +26,7 @@ struct AverageCall : Call {
 struct StepCall : AverageCall {
   StepCall() : AverageCall(AverageOp::step) {}
   uint64_t examples = 1;  // in
-  // Out: how often others changed the worker's values during the step.
+  // Out: how often exchanges with other workers changed this replica during the step.
   uint32_t delay = 0;
   // Out: the worker may process this many examples before it has to make the next StepCall.
   uint64_t may_skip = 0;

@@ -1,9 +1,9 @@
 // Delay-aware step sizes for the asynchronous schemes.
 //
-// Under the schemes gossip, pushsum and groups, averaging with other workers changes a worker's
-// copy of the model while it computes a step, so the step is based on an outdated model. The delay
-// of a step is the number of such changes. A DelayRule other than `fixed` gives steps with a long
-// delay less weight:
+// Under the synchronisation schemes gossip, pushsum and groups, averaging with other workers
+// changes a worker's copy of the model while it computes a step, so the step is based on an
+// outdated model. The delay of a step is the number of such changes. A DelayRule other than `fixed`
+// gives steps with a long delay less weight:
 //
 // - adaptive: the weight is inversely proportional to the delay, but at most 1. See Mishchenko,
 //   Bach, Even, Woodworth: Asynchronous SGD Beats Minibatch SGD Under Arbitrary Delays (NeurIPS
@@ -48,14 +48,14 @@ class DelayHistogram {
 
   uint64_t count() const;
   double mean() const;  // 0 if empty, as is quantile()
-  // The delay that this share of all steps does not exceed, rounded up to the end of its range.
+  // The delay that this share of all steps does not exceed, rounded up to the end of its bucket.
   uint64_t quantile(double share) const;
   uint64_t max() const { return quantile(1); }
 
   DelayHistogram& operator+=(const DelayHistogram& other);
 
-  // A flat form for sums over all workers: the sum of packed histograms unpacks to the combined
-  // histogram.
+  // pack() turns the histogram into numbers that can be summed over all workers. Unpacking that sum
+  // gives the combined histogram.
   static constexpr size_t kPacked = kBuckets + 1;
   std::vector<double> pack() const;
   static DelayHistogram unpack(std::span<const double> packed);  // REQUIRES: kPacked of them

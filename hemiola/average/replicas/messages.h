@@ -10,7 +10,8 @@
 
 namespace hemiola {
 
-// Rejects an invalid message. The state machine drops it and logs the reason.
+// Rejects an invalid message. The averaging protocol catches the exception, drops the message and
+// logs the reason.
 [[noreturn]] inline void refuse(std::string_view why) {
   throw std::runtime_error(std::string(why));
 }
@@ -56,8 +57,8 @@ Bytes with_floats(const Head& head, std::span<const float> floats) {
   });
 }
 
-// Kind::idle: the worker has no work left in pass `pass` and no exchange in flight. kNoWorker
-// stands for all workers.
+// Kind::idle: the worker has no work left in this pass over the training data, and no exchange in
+// flight. kNoWorker stands for all workers.
 struct IdleHead {
   uint32_t pass = 0;
   WorkerId worker;
@@ -68,8 +69,8 @@ struct IdleHead {
 // is 0.
 // Kind::chunk_mean: the mean of the chunk, sent by its owner to all nodes.
 struct ChunkHead {
-  uint32_t lane = 0;  // distinguishes concurrent all-reduces
-  uint32_t round = 0;
+  uint32_t lane = 0;   // distinguishes concurrent all-reduces
+  uint32_t round = 0;  // numbers the successive all-reduces of a lane
   uint32_t chunk = 0;
   uint32_t zero = 0;  // padding
   double weight = 0;  // of the node in chunk_part, and of all nodes together in chunk_mean

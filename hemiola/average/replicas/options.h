@@ -30,8 +30,10 @@ enum class AverageSabotage : uint8_t {
 };
 
 struct AverageOptions {
+  // The scheme and its parameters.
   AverageRule rule;
-  // The communication graph, such as "ring" or "random(4)". Empty selects the scheme's default.
+  // The communication graph, such as "ring" or "random(4)", a random graph with 4 neighbours per
+  // worker. Empty selects the scheme's default.
   std::string topology;
   std::vector<Edge> edges;  // the parsed edges of topology file(PATH)
   uint64_t seed = 1;
@@ -44,16 +46,16 @@ struct AverageOptions {
   double outer_rate = 0.7;
   double outer_momentum = 0.9;
 
-  // groups: the rounds of averaging within a group between two exchanges with another group (0:
-  // never), and between two reports of the workers' speeds, by which they are regrouped (0: the
-  // groups are fixed).
+  // groups: how often a group averages with another group (0: never), and how often the workers
+  // report their speeds so that they can be regrouped (0: the groups are fixed). Both are counted
+  // in rounds of averaging within a group.
   uint32_t group_trade_every = 1;
   uint32_t group_regroup_every = 16;
   // groups: once a member has waited this long, two ready members are enough for a round. With 0
   // there is no timeout, and no result depends on the time.
   double group_patience_seconds = 0;
 
-  // The weight of a step during which others changed the worker's values.
+  // How to weight a stale step, which is one during which averaging changed the worker's values.
   DelayRule delay;
 
   // Whether a worker that missed rounds takes larger steps, so that the data of slow workers weigh
@@ -62,9 +64,9 @@ struct AverageOptions {
   bool correct_participation = false;
   double correction_most = 4;
 
-  // Whether workers that have no work left in the epoch count in an exact mean. If they do not, the
-  // steps of the last of n workers have n times the usual weight at the end of an epoch. That harms
-  // a neural network, but helps rarely used rows.
+  // Whether workers that have no work left in the epoch count in an exact mean. If they do not, and
+  // only one of n workers still trains, its steps have n times the usual weight. That harms a
+  // neural network, but helps rarely used rows.
   bool idle_workers_count = false;
 
   // The scheme `merge`, in which the nodes periodically combine their changes (schemes/merging.h).

@@ -1,10 +1,10 @@
 // Replicas: the copies of the whole model that workers train under the averaging schemes.
 //
-// A worker wants its rows padded and next to their optimiser state, whereas an exchange wants one
-// flat vector without either. A replica therefore has two representations. The worker trains in
-// rows(), and the averaging schemes read and change only values(). collect_changes() and
-// update_rows() convert between them. Where the two layouts are equal and nobody changes the values
-// during a step, they are the same memory and nothing is copied.
+// A worker wants its rows padded and next to their optimiser state, whereas an exchange with other
+// workers wants one flat vector without either. A replica therefore has two representations. The
+// worker trains in rows(), and the averaging schemes read and change only values().
+// collect_changes() and update_rows() convert between them. Where the two layouts are equal and
+// nobody changes the values during a step, they are the same memory and nothing is copied.
 //
 // Thread safety: rows() belongs to the worker and everything else to the event loop.
 // collect_changes() and update_rows() are called while the worker is blocked in a call.
@@ -60,9 +60,12 @@ class ReplicaLayout {
   void initialise(float* replica) const;
 
  private:
+  // `at` and `stride` locate the rows in a replica; `value_at` and `width` in the vector of values.
   struct Table {
     size_t at = 0, stride = 0, value_at = 0, width = 0;
   };
+  // `times` runs of `count` values each. The first is at the offset `from` of a replica, and they
+  // are `stride` floats apart.
   struct Run {
     size_t from = 0, stride = 0, count = 0, times = 0;
   };
@@ -115,14 +118,16 @@ class ReplicaSet {
   bool lacks_model() const { return lacks_model_; }
   void set_lacks_model(bool lacks) { lacks_model_ = lacks; }
 
-  // Values that all workers know, from which the compression of differences starts
-  // (schemes/link_copies.h): the initial values, or the mean at the last membership change.
+  // With compression, workers send differences from values that both ends know
+  // (schemes/link_copies.h). These are the first such values: the initial model, or the mean at the
+  // last membership change.
   std::span<const float> common_start() const { return common_start_; }
   void set_common_start(std::span<const float> values) {
     common_start_.assign(values.begin(), values.end());
   }
 
-  // Empty, or one float for each value; see ReplicaGroup::momentum().
+  // The averaging scheme's momentum from before the last membership change, with one float for each
+  // value. Empty if there is none.
   std::span<const float> momentum() const { return momentum_; }
   void set_momentum(std::span<const float> values) {
     momentum_.assign(values.begin(), values.end());

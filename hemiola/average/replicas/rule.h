@@ -13,12 +13,12 @@ namespace hemiola {
 
 struct AverageRule {
   enum class Kind : uint8_t {
-    allreduce,  // the exact mean of all, after every step
-    local,      // the same after every `every` steps; with every = 0, the scheme `merge`
+    allreduce,  // the exact mean of all workers, after every step
+    local,      // the same after every `every` steps; for every = 0 see merges()
     outer,      // the same, then an outer optimiser steps along the mean change (DiLoCo)
     groups,     // groups of `members` take their mean when `enough` of them are ready; groups
                 // average with each other asynchronously (Yan and Shao 2015)
-    gossip,     // pairs, whenever a step ends (AD-PSGD, Lian et al. 2018)
+    gossip,     // two workers average when a step ends (AD-PSGD, Lian et al. 2018)
     pushsum,    // fractions of the values and of a weight travel along a directed graph (SGP,
                 // Assran et al. 2019)
     consensus,  // the weighted mean of all neighbours (D-PSGD, Lian et al. 2017)
@@ -31,7 +31,7 @@ struct AverageRule {
   uint32_t enough = 4;   // groups: how many members must be ready
   uint32_t late = 4;     // pushsum: how many steps a message may be behind
 
-  // The scheme `merge`: nodes merge their changes now and then (schemes/merging.h).
+  // The scheme `merge`: nodes combine their changes several times per epoch (schemes/merging.h).
   bool merges() const { return kind == Kind::local && every == 0; }
 
   std::string name() const;  // "allreduce", "local(8)", "groups(4, 3)", ...

@@ -1,4 +1,5 @@
-// The interface between the averaging state machine and the individual schemes.
+// The interface between the averaging state machine and the individual averaging schemes, such as
+// local SGD or gossip.
 //
 // Each worker trains its own copy of the model (its *replica*), whose floats are its *values*. A
 // Strategy decides who averages with whom, when, and who waits for whom. Each node has one, which
@@ -36,16 +37,18 @@ class ReplicaGroup {
  public:
   explicit ReplicaGroup(ReplicaSet& replicas);
 
-  const Place& place() const { return replicas_.place(); }
+  const Place& place() const { return replicas_.place(); }  // which workers run on which node
   const AverageOptions& options() const { return replicas_.options(); }
   uint32_t size() const { return place().workers(); }
   bool here(WorkerId worker) const { return replicas_.here(worker); }
   NodeId node_of(WorkerId worker) const { return place().node_of(worker); }
   // Workers of this node, in order.
   const std::vector<WorkerId>& local() const { return local_; }
-  size_t values() const { return replicas_.layout().values(); }
+  size_t values() const { return replicas_.layout().values(); }  // floats in a replica
   const ReplicaLayout& layout() const { return replicas_.layout(); }
+  // This node's buffer for the mean of all replicas.
   float* mean() const { return replicas_.mean(); }
+  // Values that all workers know: the initial ones, or the mean when the set of nodes last changed.
   std::span<const float> common_start() const { return replicas_.common_start(); }
 
   // The momentum that the strategy saved before the membership (the set of nodes) last changed,
@@ -68,7 +71,7 @@ class ReplicaGroup {
   void may_skip(WorkerId worker, uint64_t examples) { state(worker).step->may_skip = examples; }
 
   // Records that an exchange has changed the worker's values, which adds one to the delay of the
-  // step that it is computing.
+  // step that it is computing (see Strategy::expected_delay()).
   void others_changed(WorkerId worker) { ++state(worker).changes; }
 
   // Lets the worker start its next step from the model values() / mass. Only push-sum has a mass (a
@@ -76,13 +79,15 @@ class ReplicaGroup {
   // REQUIRES: waits(worker).
   void release(WorkerId worker, Outbox& out, double mass = 1);
   // Lets the worker continue with the model that it has trained, without copying values() into it.
-  // REQUIRES: mixes_during_steps() is false for the scheme.
+  // REQUIRES: the scheme never changes a worker's values while it computes (mixes_during_steps() is
+  // false).
   void release_unchanged(WorkerId worker, Outbox& out);
 
  private:
   friend class AverageStateMachine;
 
   struct State {
+    // The calls in which the worker may be blocked (calls.h); null if it is not.
     StepCall* step = nullptr;
     IdleCall* idle = nullptr;
     MeanCall* mean = nullptr;
@@ -108,9 +113,10 @@ class Strategy {
   explicit Strategy(ReplicaGroup& replica_group) : replica_group_(replica_group) {}
   virtual ~Strategy() = default;
 
-  // The worker has finished a step and is blocked. If mixes_during_steps() is true for the scheme,
-  // its changes have been added to its values. Otherwise they are only in Replica::rows(), the
-  // memory in which it trains, until the strategy calls Replica::collect_changes().
+  // The worker has finished a step and is blocked. If the scheme changes values while workers
+  // compute (mixes_during_steps()), the step's changes have been added to its values. Otherwise
+  // they are only in Replica::rows(), the memory in which it trains, until the strategy calls
+  // Replica::collect_changes().
   virtual void stepped(WorkerId worker, Instant now, Outbox& out) = 0;
   // The worker has no steps left in this pass.
   virtual void became_idle(WorkerId worker, Instant now, Outbox& out) = 0;
@@ -161,7 +167,8 @@ class Strategy {
   std::map<std::string, uint64_t> reasons_;
 };
 
-// Throws Error if workers cannot use this codec under the rule.
+// Throws Error if workers cannot use this compression (`codec`) under this averaging scheme
+// (`rule`).
 void require_codec_fits(const AverageRule& rule, const CodecRule& codec);
 
 // Creates the strategy for the scheme in the options. Throws Error for inconsistent options.

@@ -1,5 +1,5 @@
-// The rule that decides when a round of the scheme `backup_workers` (averaging among neighbours in
-// a graph that does not wait for slow ones) closes although not all workers are ready.
+// Decides when a round of averaging may go ahead without the slow workers. It is used by the scheme
+// `backup_workers`, in which workers average with their neighbours in a graph.
 //
 // In a round, each worker that has finished its step (is *ready*) averages its copy of the model
 // with its ready neighbours. Once the round is *closed*, no further worker joins it
@@ -13,9 +13,9 @@
 // This is a decentralised form of the threshold rule DTUR (Xiong, Yan, Singh, Li, arXiv 2102.06280,
 // 2021). Each worker has its own TreeRule and knows only when its own edges were last used. It
 // sends `subtree_used` to its parent when all edges of its subtree have been used in the cycle. The
-// root then sends `cycle` down the tree to begin the next cycle with the round after the last of
-// those uses. Until then no unused edge is left, so no round of the new cycle can close
-// prematurely.
+// root then sends `cycle` down the tree to begin the next cycle. That cycle starts with the round
+// after the last of those uses. Until then no unused edge is left, so no round of the new cycle can
+// close prematurely.
 #pragma once
 
 #include <cstdint>
@@ -34,6 +34,7 @@ struct Note {
   uint32_t to = 0;
   Kind kind{};
   uint32_t round = 0;
+  // In `subtree_used`: the round after the last use of an edge in the sender's subtree.
   uint32_t extra = 0;
 
   friend bool operator==(const Note&, const Note&) = default;
@@ -59,6 +60,7 @@ class TreeRule {
   // The first round of the current cycle, as far as this worker knows.
   uint32_t cycle() const { return cycle_; }
 
+  // Returns the messages that the caller must send.
   std::vector<Note> take_notes() { return std::exchange(notes_, {}); }
 
  private:
@@ -71,6 +73,7 @@ class TreeRule {
     bool whole = false;         // all edges below this child were used in this cycle
   };
 
+  // Whether the edge has been used in this cycle.
   bool established(const TreeEdge& e) const { return e.used_before > cycle_; }
   void check_subtree();
   void begin_cycle(uint32_t round);

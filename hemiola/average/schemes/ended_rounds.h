@@ -24,12 +24,13 @@ class EndedRounds {
 
   // This worker has finished all rounds before `round`, which never decreases.
   void reached(uint32_t round);
-  // Asks whether all have ended the rounds before `round`.
+  // Asks whether all have finished the rounds before `round`.
   void ask(uint32_t round);
   // Whether this worker knows that all have finished the rounds before `round`.
   bool all(uint32_t round) const;
 
-  // Handles ask_ended or ended from another worker. Returns false if the message is invalid.
+  // Handles a query (Kind::ask_ended) or an answer (Kind::ended) from another worker. Returns false
+  // if the message is invalid.
   bool on_note(uint32_t from, Kind kind, uint32_t round);
 
   // The messages that this worker must send, since the last call.
@@ -39,12 +40,14 @@ class EndedRounds {
   // The part of the tree that lies behind the edge to the neighbour `other`.
   struct Side {
     uint32_t other = 0;
-    uint32_t ended = 0;     // all workers on that side have finished the rounds before this
-    uint32_t asked = 0;     // what this worker asked of them
-    uint32_t wanted = 0;    // what they asked of this worker
-    uint32_t answered = 0;  // what this worker answered
+    uint32_t ended = 0;  // all workers on that side have finished the rounds before this
+    // The rounds that were named in the latest query or answer.
+    uint32_t asked = 0;     // in this worker's query to that side
+    uint32_t wanted = 0;    // in that side's query to this worker
+    uint32_t answered = 0;  // in this worker's answer
   };
 
+  // Answers the open queries that can be answered, and forwards the others.
   void answer();
 
   std::vector<Side> sides_;

@@ -1,6 +1,7 @@
 // A deliberate defect (AverageSabotage::fastest_only), so that tests can show that they catch it:
-// each worker averages with the neighbour whose replica (copy of the model) came first, and that
-// neighbour does not average with it. All replicas become equal, but not the mean of all.
+// each worker averages with the neighbour whose replica (copy of the model) arrived first, and that
+// neighbour does not average with it. All replicas become equal, but their common value is not the
+// mean of the original ones.
 #pragma once
 
 #include <string>

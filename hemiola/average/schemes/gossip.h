@@ -41,7 +41,8 @@ class Gossip final : public Strategy {
   explicit Gossip(ReplicaGroup& replica_group);
 
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
-  // A worker that has no work left in this pass proposes nothing more, but still answers.
+  // A worker that has no work left in this pass over the data proposes nothing more, but still
+  // answers.
   void became_idle(WorkerId, Instant, Outbox&) override {}
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
   // True unless the worker waits for the answer to a proposal.
@@ -55,8 +56,9 @@ class Gossip final : public Strategy {
   const StalenessHistogram& staleness() const { return staleness_; }
 
  private:
+  // The state of one worker of this node.
   struct Member {
-    std::vector<WorkerId> partners;
+    std::vector<WorkerId> partners;  // its neighbours in the graph
     Random draws{0};
     uint32_t due = 0;  // steps until the next proposal
     uint32_t busy_in_a_row = 0;
@@ -64,7 +66,7 @@ class Gossip final : public Strategy {
     Bytes sent;                        // the values in that proposal
     std::optional<WorkerId> was_busy;  // the partner that last declined
     uint32_t mixes = 0;                // exchanges since the worker began its current step
-    std::vector<PeerMessage> held;     // proposals that a test's deliberate defect has queued
+    std::vector<PeerMessage> held;     // unanswered proposals; used only with sabotage()
   };
 
   Member& member(WorkerId worker) {
@@ -73,17 +75,19 @@ class Gossip final : public Strategy {
   const Member& member(WorkerId w) const {
     return members_[w.value - replica_group_.local()[0].value];
   }
-  // The deliberate defect with which a test checks that it would notice one.
+  // A deliberate defect that a test may enable, to prove that its checks detect it.
   AverageSabotage sabotage() const { return replica_group_.options().sabotage; }
 
   WorkerId draw_partner(Member& m);
+  // Returns the values as they were sent.
   Bytes send_values(Kind kind, WorkerId from, WorkerId to, Outbox& out);
   void on_proposal(const PeerMessage& proposal, Outbox& out);
   void on_answer(const PeerMessage& answer, Outbox& out);
   void on_busy(Member& m);
+  // Adds (theirs - mine) / 2 to the values of the worker that has received `theirs`.
   void add_half(const PeerMessage& theirs, const Bytes& mine);
 
-  ReplicaGroupLinks links_;
+  ReplicaGroupLinks links_;      // builds the messages, and keeps the copies for a codec
   std::vector<Member> members_;  // of the local workers
   StalenessHistogram staleness_;
 };

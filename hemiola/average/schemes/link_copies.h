@@ -16,8 +16,8 @@
 //   values under every codec, biased or not.
 // - The share s of |d|^2 that the message removes. A mix is weighted by s^2, using the smaller s of
 //   the two directions; see agreement(). With a larger weight, values that arrive late are
-//   exchanged repeatedly and overshoot: with s alone, the codec topk(0.1), which sends the largest
-//   tenth of the differences, diverges on a complete graph of six workers.
+//   exchanged repeatedly and overshoot. For example, with the weight s, six fully connected workers
+//   diverge if the codec sends only the largest tenth of the differences.
 #pragma once
 
 #include <algorithm>
@@ -42,7 +42,8 @@ struct LinkBasis {
   std::vector<float> change, decoded;  // of the message that is being encoded
 };
 
-// Returns nullptr if the job uses no codec. REQUIRES: training has not begun.
+// A ReplicaGroup gives access to the job's workers and to this node's replicas. Returns nullptr if
+// the job uses no codec. REQUIRES: training has not begun.
 std::unique_ptr<LinkBasis> link_basis(ReplicaGroup& replica_group);
 
 // One end of the link between two workers. Takes no memory before the first message.
@@ -75,6 +76,7 @@ class LinkCopies {
   }
 
  private:
+  // A decoded message that waits for take(), with the two numbers that are described at the top.
   struct Held {
     std::vector<float> decoded;
     float scale = 1, share = 1;
@@ -82,6 +84,7 @@ class LinkCopies {
 
   LinkBasis* basis_;
   std::vector<float> mine_, theirs_;
+  // What the encoder remembers from one message to the next.
   CodecMemory memory_;
   Random random_;
   float my_share_ = 1, their_share_ = 1;
@@ -98,8 +101,8 @@ class ReplicaGroupLinks {
   LinkCopies* of(WorkerId own, WorkerId peer);  // nullptr: values travel as floats
   // Builds a message of `head` and the values of worker `head.from`.
   Bytes message(const PeerHead& head);
-  // Rejects a payload that is not a valid vector of values. Returns of(own, peer), in which encoded
-  // values are then queued.
+  // Takes `tail`, the payload of a message from `peer`, and rejects it unless it is a valid vector
+  // of values. Returns of(own, peer), in which the values are now queued if they were encoded.
   LinkCopies* hold(WorkerId own, WorkerId peer, const Bytes& tail);
 
  private:

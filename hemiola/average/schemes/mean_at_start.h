@@ -7,8 +7,8 @@
 //
 // Under the other schemes the replicas keep their differences. If a node leaves, each remaining
 // replica is shifted by the mean of all replicas minus the mean of the remaining ones, so that the
-// overall mean does not change. The momentum of the outer optimiser of the scheme outer(H) (DiLoCo;
-// see mean_rounds.h) is averaged as well.
+// overall mean does not change. The scheme outer(H), which is DiLoCo with H local steps
+// (mean_rounds.h), has an outer optimiser, whose momentum is averaged as well.
 #pragma once
 
 #include <span>
@@ -27,7 +27,7 @@ class MeanAtStart {
   // Distinguishes its messages from those of other all-reduces (reduction.h).
   static constexpr uint32_t kLane = 2;
 
-  // These return true once the mean is complete.
+  // These append the messages to send to `out`, and return true once the mean is complete.
   bool begin(Outbox& out);
   bool on_message(const Envelope& message, Outbox& out) {
     return reduction_.on_message(message, out);
@@ -40,13 +40,14 @@ class MeanAtStart {
 
  private:
   size_t values() const { return replicas_.layout().values(); }
+  // Whether the remaining replicas must be shifted, because they differ and a node leaves.
   bool keeps_mean() const;
   bool averages_momentum() const { return has_momentum(replicas_.options().rule); }
   template <class F>
   void each_replica(F&& f);
 
   ReplicaSet& replicas_;
-  const bool all_alike_;
+  const bool all_alike_;  // the scheme lets every replica continue from the mean
   // The sum of the replicas, and later their mean. If keeps_mean(), it is followed by the sum of
   // the remaining replicas and their count; if averages_momentum(), by the sum of the momentum.
   std::vector<float> sum_;

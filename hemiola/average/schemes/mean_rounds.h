@@ -1,9 +1,9 @@
 // The synchronous schemes allreduce, local(H) and outer(H).
 //
 // After every H steps (1 for allreduce) all workers replace their replicas (their copies of the
-// model) by the exact mean. A node first sums the replicas of its own workers and then takes part
-// in an all-reduce (reduction.h). After a round all replicas are bitwise equal, also with a codec
-// (lossy compression).
+// model) by the exact mean, which is called a *round*. A node first sums the replicas of its own
+// workers and then takes part in an all-reduce (reduction.h). After a round all replicas are
+// bitwise equal, also with a codec (lossy compression).
 //
 // outer(H) treats the mean change since the last round as a gradient for Nesterov momentum
 // (Douillard et al., DiLoCo, 2023). With rate 1 and no momentum it equals local(H). With a codec,
@@ -18,6 +18,8 @@
 
 namespace hemiola {
 
+// Runs the scheme for the workers of one node, whose replicas are in `replica_group`. A worker is
+// *idle* when it has run out of work.
 class MeanRounds final : public Strategy {
  public:
   // Distinguishes its messages from those of other all-reduces.
@@ -42,6 +44,7 @@ class MeanRounds final : public Strategy {
     return steps_[worker.value - replica_group_.local()[0].value];
   }
   void try_round(Outbox& out);
+  // Sets part_ from the replicas of these workers.
   void gather(std::span<const WorkerId> parts);
   void end_round(Outbox& out);
   // Applies the outer optimiser to the mean change.
@@ -51,7 +54,7 @@ class MeanRounds final : public Strategy {
   Reduction reduction_;
   std::vector<uint32_t> steps_;   // by local worker, since the last round
   std::vector<WorkerId> due_;     // workers that wait for the round
-  std::vector<float> sum_;        // over local workers, of their values or changes
+  std::vector<float> sum_;        // of the local workers' replicas, or of their changes
   std::span<float> part_;         // this node's contribution to the current all-reduce
   std::vector<float> reference_;  // the last mean, if changes are averaged
   std::vector<float> momentum_;   // of the outer optimiser

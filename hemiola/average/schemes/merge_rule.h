@@ -1,20 +1,23 @@
 // Combines the changes that several nodes have made to the same rows of a parameter matrix (a
-// table) into one change. The scheme `merge` uses it (merging.h).
+// table) into one change. The synchronisation scheme `merge`, a variant of local SGD, uses it
+// (merging.h).
 //
 // The right result lies between the sum and the mean of the changes. If each node has moved a row
 // only a little, the changes should add up. If each node has already brought the row close to its
 // optimum, they are the same change and should count once. MergePlan::Rule selects the estimate:
 //
 // - mean: the mean, weighted by each node's number of examples.
-// - adagrad: AdaGrad's sum of squared gradients S estimates the curvature. Steps that added dS to
-//   it have a total length of c = rate * dS / sqrt(S + dS) times the distance to the optimum, and
-//   cover about c / (1 + c) of that distance. The sum of the changes is scaled to the distance that
-//   one process would have covered with all these steps. The sums S themselves are added. If a
-//   vector has one sum per value, a node's change is weighted by sqrt(S + dS), because AdaGrad's
-//   first step is as long for a tiny gradient as for a large one. If the caller provides the
-//   curvature, it replaces dS in the numerator of c.
+// - adagrad: AdaGrad's sum of squared gradients S estimates the curvature. Suppose that a node's
+//   steps added dS to it, and let c = rate * dS / sqrt(S + dS), where `rate` is proportional to the
+//   learning rate. The lengths of these steps then add up to about c times the distance to the
+//   optimum, and they cover about c / (1 + c) of that distance. The sum of the changes is scaled to
+//   the distance that one process would have covered with all these steps. The sums S themselves
+//   are added. If a row has one sum S per value, a node's change is weighted by sqrt(S + dS),
+//   because AdaGrad's first step is as long for a tiny gradient as for a large one. If the caller
+//   provides the curvature, it replaces dS in the numerator of c.
 // - short_sum: for embeddings without such sums. Changes add up while their sum is short compared
-//   with a typical vector. A longer sum is clipped, but not below the longest change of one node.
+//   with a typical embedding. A longer sum is clipped, but not below the longest change of one
+//   node.
 #pragma once
 
 #include <span>
@@ -36,29 +39,33 @@ class MergeRule {
 
   // `before` holds the rows without the changes. It must stay valid until end(), and only `adagrad`
   // reads it. `curvature` is by row and covers the examples of all nodes; it requires rows of one
-  // value and one sum.
+  // value and one AdaGrad sum.
   void begin(const TableSpec& table, std::span<const float> before,
              std::span<const float> curvature = {});
   // Adds one node's changes. `share` is its fraction of all nodes' examples.
   void add(std::span<const float> changes, float share);
-  std::span<const float> end();
+  std::span<const float> end();  // returns the combined change
 
  private:
+  // Computes c for each row into steps_.
   void find_steps(const float* changes, const std::vector<float>& shares);
+  // Calls f(element of sum_, its index, sqrt(S + dS)) for each value of a row.
   template <class F>
   void each_with_root(size_t row, const float* changes, F&& f);
 
   const MergePlan& plan_;
+  // A row has width_ floats: values_ parameters, and then the optimiser's state.
   size_t rows_ = 0, width_ = 0, values_ = 0;
   std::span<const float> before_, curvature_;
   // With a curvature, by row: the share of the examples of the current node, and of all nodes, that
   // changed the row.
   std::vector<float> shares_, all_shares_;
-  std::vector<float> sum_;
-  // By row: the sum of c / (1 + c) over the nodes, or their largest squared change.
+  std::vector<float> sum_;  // of the changes so far
+  // By row. For adagrad, the sum of c / (1 + c) over the nodes; for short_sum, the largest squared
+  // norm of one node's change.
   std::vector<float> apart_;
   std::vector<float> steps_;      // by row: c
-  bool by_sums_ = false;          // changes are weighted by the roots of their sums
+  bool by_sums_ = false;          // changes are weighted by sqrt(S + dS)
   std::vector<float> all_steps_;  // if by_sums_, by row: the sum of c over the nodes
 };
 

@@ -7,9 +7,9 @@
 // slow node to fill its quota.
 //
 // Frequently used rows are merged more often (MergePlan::times). The busiest take part in every
-// round, others in every second, fourth, ... round, and all in the round that ends a pass over the
-// data. Every node derives the same lists of rows from the MergePlan, which the model provides, so
-// messages contain no keys.
+// round, and others only in every second round, every fourth, and so on. All rows take part in the
+// round that ends a *pass* over the data (an epoch). Every node derives the same lists of rows from
+// the MergePlan, which the model provides, so messages contain no keys.
 //
 // The rows of a round are cut into chunks, which are assigned to the nodes in turn. Each node sends
 // its changes of a chunk, as bf16, to the chunk's node and gets one combined change back
@@ -20,10 +20,10 @@
 // rate: half of the first pass's rounds fall in its first quarter, and the second pass has 0.4
 // times as many rounds.
 //
-// If the first table (matrix of parameters) has an intercept (MergePlan::mean_example) and all
-// predictions are too high, each node lowers them through small changes to many rows. The sum of
-// these changes would overshoot more in every round, so the intercept cancels the excess effect of
-// a merge on the mean prediction.
+// If all predictions are too high, each node lowers them through small changes to many rows, and
+// the sum of these changes would overshoot more in every round. If the first table (matrix of
+// parameters) has an intercept (MergePlan::mean_example), each round therefore adjusts it, so that
+// the mean prediction changes only as much as it did on the nodes on average.
 #pragma once
 
 #include <map>
@@ -40,7 +40,9 @@ namespace hemiola {
 
 class Merging final : public Strategy {
  public:
-  // REQUIRES: when workers start, the node's model (its replica) equals ReplicaSet::mean().
+  // `replica_group` gives access to the workers and their model. The overridden methods are
+  // described in replicas/strategy.h. REQUIRES: when workers start, the node's model (its replica)
+  // equals ReplicaSet::mean().
   explicit Merging(ReplicaGroup& replica_group);
 
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
@@ -56,7 +58,8 @@ class Merging final : public Strategy {
   }
 
  private:
-  // The id of a round is its number within the pass times kLists, plus the index of its list.
+  // The id of a round is its number within the pass times kLists, plus the index in lists_ of the
+  // rows that it merges.
   static constexpr uint32_t kLists = 32;
   static constexpr uint32_t kLast = 0;  // the round that ends a pass
 
@@ -79,23 +82,32 @@ class Merging final : public Strategy {
     size_t floats() const { return rows * width; }
   };
 
+  // The rows whose MergePlan::times is at least `times`.
   List list_of(float times) const;
   const List& list(uint32_t round) const;
   std::vector<Slice> slices(const ChunkHead& head) const;
   size_t bytes_of(const ChunkHead& head) const;
   BasedRows rows_of(const Slice& slice) const;  // in the replica and in the mean
 
+  // Whether another node has begun the round. Its changes to our first chunk have then arrived.
   bool wanted() const { return parts_.contains({round_, replica_group_.place().self.value}); }
+  // Chooses the rows and the quota of the next round.
   void plan_round();
+  // Lets the worker continue with its next step.
   void release(WorkerId worker, Outbox& out);
   void try_round(Outbox& out);
   void begin_round(Outbox& out);
   template <class F>
   Bytes message_of(const ChunkHead& head, F&& write_slice);
+  // Sends a *part*, which is this node's changes to one chunk, to the chunk's node.
   void send_part(uint32_t chunk, Outbox& out);
+  // For each row, MergePlan::curvature times the fraction of a pass since the row's last merge.
   std::span<const float> curvature_of(const Slice& slice);
+  // Returns the combined change scratch space for one slice, and adds to the correction of the
+  // intercept.
   const float* merge(const Slice& slice, const std::map<NodeId, Bytes>& parts,
                      double& for_intercept);
+  // These receive one node's changes to a chunk, and the combined change of a chunk.
   void take_part(NodeId from, const ChunkHead& head, Bytes body, Outbox& out);
   void take_mean(const ChunkHead& head, const Bytes& body, Outbox& out);
 
@@ -111,6 +123,7 @@ class Merging final : public Strategy {
   uint64_t share_ = 0;      // the quota: examples after which it begins a round
   uint32_t passes_ = 0;     // completed since the set of nodes last changed
   double in_pass_ = 0;      // when the round is expected, as a fraction of the pass
+  // The workers that have ended a step and wait for the round.
   std::vector<WorkerId> due_;
   // The changes received, by round and chunk, and then by node.
   std::map<std::pair<uint32_t, uint32_t>, std::map<NodeId, Bytes>> parts_;

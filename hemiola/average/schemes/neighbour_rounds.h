@@ -1,8 +1,8 @@
 // Decentralised SGD in rounds, in which each worker *mixes* its replica (its copy of the model)
 // with those of its neighbours in a graph, which means that it takes their weighted mean.
 //
-// Under `consensus` (D-PSGD: Lian et al. 2017) a worker waits for all its neighbours in every
-// round, so one straggler slows down the whole graph.
+// Under the scheme `consensus` (D-PSGD: Lian et al. 2017) a worker waits for all its neighbours in
+// every round, so one straggler slows down the whole graph.
 //
 // Under `backup_workers` (Xiong et al., arXiv 2102.06280, 2021) any worker may *close* a round
 // early, by the rule in close_rule.h, and the decision is flooded along the graph. The workers that
@@ -34,18 +34,21 @@
 
 namespace hemiola {
 
-// The graph that the options name. The default is a ring for up to four workers, and otherwise a
-// random graph of degree four. Throws Error for a directed graph.
+// The graph that the job's settings name. A ReplicaGroup stands for all workers of the job. The
+// default is a ring for up to four workers, and otherwise a random graph of degree four. Throws
+// Error for a directed graph.
 Graph mixing_graph(const ReplicaGroup& replica_group);
 
 // One worker's record of a round in which it took part.
 struct MixRecord {
   uint32_t round = 0;
+  // Rounds are grouped into *cycles*, in each of which every edge of a spanning tree is used.
   uint32_t cycle = 0;  // the first round of its cycle (close_rule.h), as far as the worker knew
   std::vector<uint8_t> used;  // by neighbour; 0 if the neighbour missed the round
-  MixRow row;
+  MixRow row;                 // the weights with which it mixed
 };
 
+// The protocol on one node. replicas/strategy.h describes the overridden methods.
 class NeighbourRounds final : public Strategy {
  public:
   // How often a worker took part. The fewer its rounds, the less its data weigh in the result.
@@ -82,7 +85,7 @@ class NeighbourRounds final : public Strategy {
   // The messages received from a neighbour for one round.
   struct PeerRound {
     bool done = false, skips = false;
-    Bytes mix;
+    Bytes mix;  // its replica; empty until that has arrived
   };
   struct Neighbour {
     WorkerId id;
@@ -94,12 +97,12 @@ class NeighbourRounds final : public Strategy {
   struct Member {
     WorkerId id;
     std::vector<Neighbour> neighbours;
-    std::unique_ptr<TreeRule> rule;  // nullptr under consensus
-    std::unique_ptr<EndedRounds> ends;
+    std::unique_ptr<TreeRule> rule;     // decides when to close a round; nullptr under consensus
+    std::unique_ptr<EndedRounds> ends;  // finds out when all workers have finished a round
     uint32_t round = 0;
     uint32_t closed = 0;
     uint32_t closed_by_self = 0;  // the round after the last that this worker closed
-    uint32_t wanted = 0;          // when out of work: all must finish the rounds before this
+    uint32_t wanted = 0;          // when idle: all must finish the rounds before this
     bool ready = false;           // takes part in this round
     uint32_t missed = 0;          // rounds since it last took part
     Participation part;
@@ -114,25 +117,31 @@ class NeighbourRounds final : public Strategy {
   bool is_valid(const Member& m, const Neighbour& from, Kind kind, uint32_t round) const;
   void record_message(Member& m, Neighbour& from, Kind kind, uint32_t round, const Bytes& tail,
                       Outbox& out);
+  // Takes the worker through as many rounds as the messages so far allow.
   void advance(Member& m, Outbox& out);
   bool becomes_ready(const Member& m) const;
   void get_ready(Member& m, Outbox& out);
+  // Closes the current round if the scheme allows that now.
   void ask_rule(Member& m, Outbox& out);
+  // Records that the rounds before `closed` are closed, and tells the other neighbours.
   void raise_closed(Member& m, uint32_t closed, WorkerId heard_from, Outbox& out);
   void skip_round(Member& m, Outbox& out);
+  // Sends the replica along the used edges. Returns true once every neighbour has sent its own or
+  // has skipped the round.
   bool exchange(Member& m, Outbox& out);
   void mix_and_end(Member& m, Outbox& out);
   void mix(Member& m, const MixRecord& record);
   void next_round(Member& m);
   void send_control(const Member& m, WorkerId to, Kind kind, uint32_t round, Outbox& out,
                     uint32_t extra = 0);
+  // Sends the control messages that Member::rule and Member::ends have queued.
   void send_notes(Member& m, Outbox& out);
 
-  const bool backup_;
-  Graph graph_, tree_;
-  ReplicaGroupLinks links_;
+  const bool backup_;            // the scheme is `backup_workers`
+  Graph graph_, tree_;           // tree_ is a spanning tree of graph_
+  ReplicaGroupLinks links_;      // encodes and decodes the replicas in messages
   std::vector<Member> members_;  // of the local workers
-  std::vector<float> change_;    // of a block of values, while mixing
+  std::vector<float> change_;    // scratch space: what mixing adds to a range of values
 };
 
 }  // namespace hemiola

@@ -1,11 +1,12 @@
-// pushsum(N): averaging along a directed graph, where no worker answers the messages that it gets.
+// The synchronisation scheme pushsum(N): workers average their models along a directed graph, where
+// no worker answers the messages that it gets.
 //
 // One-way messages would skew the mean, so each worker also has a scalar weight w, its mass, which
-// travels along with its values x. After each step the worker splits x and w into equal shares,
-// keeps one, and sends one to each out-neighbour of that step. The receiver adds a share as soon as
-// it arrives. The sums of x and of w over all workers and all messages in flight therefore never
-// change, whatever the graph and the delays. See Assran, Loizou, Ballas, Rabbat: Stochastic
-// Gradient Push (ICML 2019), and Kempe, Dobra, Gehrke (FOCS 2003).
+// travels along with its parameter values x. After each step the worker splits x and w into equal
+// shares, keeps one, and sends one to each out-neighbour of that step. This is called a *push*. The
+// receiver adds a share as soon as it arrives. The sums of x and of w over all workers and all
+// messages in flight therefore never change, whatever the graph and the delays. See Assran, Loizou,
+// Ballas, Rabbat: Stochastic Gradient Push (ICML 2019), and Kempe, Dobra, Gehrke (FOCS 2003).
 //
 // The worker's model is x / w. If w is below 1, it is instead x + (1 - w) times the previous model,
 // because x / w would amplify each step by 1 / w and diverge. For a constant w this is descent with
@@ -14,9 +15,9 @@
 //
 // Bounded delay. A worker begins step t + 1 only when it has all messages of the steps up to t - N,
 // so it never sends much more mass than it receives. A worker that has no work left in the pass
-// over the data is *idle*. It takes no steps of its own, but pushes up to the latest step for which
-// it has received a message, under the same rule. The others therefore neither run out of mass nor
-// wait for it for ever.
+// over the data is *idle*. It takes no steps of its own, but it still pushes for every step up to
+// the latest for which it has received a message, and keeps the same bound on the delay. The others
+// therefore neither run out of mass nor wait for it for ever.
 //
 // No deadlock. Let s be the earliest step for whose message somebody waits. Workers that still
 // compute wait for nothing earlier, so they will push s. Let R be the idle workers that have not
@@ -28,10 +29,10 @@
 // own pushes have been acknowledged (Dijkstra, Scholten: Termination Detection for Diffusing
 // Computations, 1980). When no worker waits for an acknowledgement, nothing is in flight.
 //
-// Compression. With a codec a worker sends the difference between its model x / w and c, the
-// approximate copy of that model which both ends of the link know (link_copies.h). Mass m and
-// values m c then move to the receiver, where m is the usual share of the mass times the square of
-// the fraction of the difference that the codec has transmitted. Both sums are preserved, and the
+// Compression. With a codec (lossy compression), both ends of a link keep an approximate copy c of
+// the sender's model x / w (link_copies.h), and the sender transmits the difference x / w - c. If
+// the codec has conveyed the fraction f of that difference, let m be f^2 times the usual share of
+// the mass. Mass m and values m * c then move to the receiver. Both sums are preserved, and the
 // codec's error stays with the sender.
 #pragma once
 
@@ -48,6 +49,7 @@
 
 namespace hemiola {
 
+// Runs the scheme for the workers of one node, whose copies of the model are in `replica_group`.
 class PushSum final : public Strategy {
  public:
   explicit PushSum(ReplicaGroup& replica_group);
@@ -66,7 +68,7 @@ class PushSum final : public Strategy {
   // The number of steps for which the worker has sent its shares.
   uint32_t steps(WorkerId worker) const { return member(worker).steps; }
 
-  // The header of `push`, which is also the whole of the `done` that acknowledges it.
+  // The header of a push message. Its acknowledgement consists of this header alone.
   struct Pushed {
     WorkerId from, to;
     uint32_t step = 0;
@@ -85,7 +87,7 @@ class PushSum final : public Strategy {
     int64_t asked = -1;                 // the latest step of all messages received
     std::map<WorkerId, uint32_t> next;  // by sender: the step of the next message
     std::vector<Pushed> open;           // pushes that are not yet acknowledged
-    std::optional<Pushed> due;          // acknowledged once `open` is empty
+    std::optional<Pushed> due;          // a push to acknowledge once `open` is empty
   };
 
   Member& member(WorkerId worker) {
@@ -96,7 +98,9 @@ class PushSum final : public Strategy {
   }
   const Graph& graph(uint32_t step) const { return graphs_[step % graphs_.size()]; }
 
+  // The first step from `least` on whose graph has an edge from `from` to `to`.
   uint32_t next_step(WorkerId from, WorkerId to, uint32_t least) const;
+  // A sender whose message must arrive before this worker's next step.
   std::optional<WorkerId> late(WorkerId worker) const;
   void push(WorkerId worker, Outbox& out);
   void send_plain_shares(WorkerId worker, std::span<const WorkerId> to, float part, double mass,
@@ -104,11 +108,11 @@ class PushSum final : public Strategy {
   void send_encoded_shares(WorkerId worker, std::span<const WorkerId> to, double mass, Outbox& out);
   void send(const Pushed& head, Bytes body, Outbox& out);
   void add_share(const Pushed& head, const Bytes& tail);
-  void push_as_asked(WorkerId worker, Outbox& out);
+  void push_as_asked(WorkerId worker, Outbox& out);  // an idle worker's pushes, up to Member::asked
   void on_push(const Pushed& head, const Bytes& tail, Outbox& out);
   void on_ack(const Pushed& head, Outbox& out);
   void ack(const Pushed& head, Outbox& out);
-  void release(WorkerId worker, Outbox& out);
+  void release(WorkerId worker, Outbox& out);  // lets the worker continue
 
   ReplicaGroupLinks links_;
   std::vector<Graph> graphs_;    // for steps 0, 1, ..., then again from the first

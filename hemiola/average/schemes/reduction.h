@@ -79,7 +79,7 @@ class Reduction {
     uint32_t owner = 0;
     size_t from = 0, count = 0;
     std::optional<ErrorFeedback> feedback;  // with a biased codec
-    CodecMemory memory;                     // with an unbiased one
+    CodecMemory memory;                     // the state of an unbiased codec
   };
   // The parts received so far of a chunk that this node adds up.
   struct Gathered {
@@ -95,11 +95,15 @@ class Reduction {
 
   bool adds_up(const Chunk& chunk) const { return is_short_ || chunk.owner == place_.self.value; }
   Bytes make_message(const ChunkHead& head, std::span<const float> floats);
+  // Checks the size and the weight of a message for this chunk.
   bool fits(const Chunk& chunk, const Bytes& body, double weight) const;
   void send_parts(Outbox& out);
   void send_next_part(NodeId to, Outbox& out);
+  // take_mean(), add_up() and end_chunk() return true if they complete the round.
   bool take_mean(const Envelope& message, const ChunkHead& head, Outbox& out);
+  // Copies a message's values into `sum` if `first` is set, and otherwise adds them.
   void take(const Bytes& body, bool first, std::span<float> sum) const;
+  // These two compute a chunk's mean, store it in values_, and return it as a message.
   Bytes mean(const ChunkHead& head, const Gathered& gathered, double own_weight);
   Bytes encoded_mean(const ChunkHead& head, const Gathered& gathered, double own_weight);
   bool add_up(uint32_t chunk, Gathered& gathered, Outbox& out);
@@ -120,7 +124,7 @@ class Reduction {
   std::span<float> values_;
   double own_weight_ = 0;
   double weight_ = 0;
-  std::vector<bool> ended_;  // by chunk
+  std::vector<bool> ended_;  // by chunk: whether its mean is known
   size_t open_ = 0;          // chunks whose mean is missing
 };
 

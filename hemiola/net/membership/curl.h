@@ -1,4 +1,5 @@
-// libcurl, loaded when it is first used: only etcd needs it, and it brings 25 other libraries.
+// Loads libcurl when it is first used. It is not linked, because only the etcd client needs it, and
+// it depends on 25 other libraries.
 #pragma once
 
 #include <curl/curl.h>

@@ -30,7 +30,8 @@ class EtcdClient {
 
   // A linearisable read.
   std::optional<KeyEntry> get(const std::string& key);
-  // Compare-and-swap: writes if the key still has this revision, and returns whether it did.
+  // Compare-and-swap: writes if the key still has this revision (0 for a missing key), and returns
+  // whether it did. The key is attached to `lease`.
   std::optional<bool> swap(const std::string& key, int64_t revision, const std::string& value,
                            int64_t lease);
 
@@ -40,11 +41,13 @@ class EtcdClient {
   bool renew(int64_t lease);
 
   const std::string& why() const { return why_; }
-  // After a call has failed: with every member, one side rejected the certificate of the other.
+  // After a call has failed: whether every attempt failed because the client or the etcd member
+  // rejected the other's TLS certificate.
   bool certificate_rejected() const { return certificate_rejected_; }
 
  private:
   class Http;
+  // Posts `question` to `path`, and returns read(the answer).
   template <class Read>
   auto ask(const char* path, const Json& question, Read&& read)
       -> std::optional<decltype(read(question))>;

@@ -1,5 +1,5 @@
-// A shared key, which is one value that is replaced by compare-and-swap (shared_key.h), in an etcd
-// cluster.
+// Implements SharedKey (shared_key.h) with a key in an etcd cluster. A SharedKey is one value that
+// several nodes read, and replace by compare-and-swap.
 #pragma once
 
 #include <atomic>

@@ -22,7 +22,8 @@ class EtcdWatch {
   EtcdWatch(const EtcdAccess& access, const std::string& key);
   ~EtcdWatch();
 
-  // Returns when the key may have changed, after `most`, or if wake() was called since last time.
+  // Returns when the key may have changed, when the time `most` has passed, or if wake() was called
+  // since the previous wait().
   void wait(std::chrono::milliseconds most);
   // From any thread.
   void wake();
@@ -32,12 +33,13 @@ class EtcdWatch {
 
  private:
   class Stream;
+  // These open and close the connection.
   void begin();
   void end();
 
   const std::vector<std::string> endpoints_;
-  const std::string question_;
-  size_t at_ = 0;  // the member to ask next
+  const std::string question_;  // the body of the watch request
+  size_t at_ = 0;               // the member to ask next
   std::unique_ptr<Stream> stream_;
   std::chrono::steady_clock::time_point again_;  // do not connect before this
   std::atomic<bool> woken_{false};

@@ -1,22 +1,22 @@
-// The membership store (membership_store.h), which holds the list of a job's nodes, in etcd or in a
-// shared folder. It serves jobs that a system such as Slurm or Kubernetes has started, where no
-// process of Hemiola outlives the nodes. The two variants differ only in how they provide a key
-// with compare-and-swap and leases (shared_key.h).
+// Implements the membership store (membership_store.h) in etcd or in a shared folder. The
+// *membership* is the list of a job's nodes. It serves jobs that a system such as Slurm or
+// Kubernetes has started, where no process of Hemiola outlives the nodes. The two variants differ
+// only in how they provide a key with compare-and-swap and leases (shared_key.h).
 //
 // One key holds the membership in the form of encode_membership(), and is changed by
 // compare-and-swap on its revision. The key has a *lease*, which deletes it unless somebody renews
 // it in time. The members do that, so when all of them have failed, the key soon expires and the
-// job can start afresh. After a graceful shutdown, the key records the end for a day; the first
-// membership of a new run may replace that.
+// job can start afresh. After a graceful shutdown, the key records for one day that the job has
+// ended; the first membership of a new run may replace that.
 //
 // Values are signed with the job's secret (membership_signer.h). A value that is not authentic is
 // treated like a missing key, because whoever can write the key can also delete it. In both cases
-// the store reports that it holds no membership, and the leader, the node that coordinates the job,
-// stores it again (ClusterStateMachine::restore_membership). That repair is a compare-and-swap like
-// any other proposal of a membership, so only one of several competing repairs and proposals
-// succeeds. A process that may have missed a membership reports the loss later than the others.
-// This keeps a node that has been removed in the meantime from restoring its outdated membership
-// while the members are still running.
+// the store reports that it holds no membership, and the node that coordinates the job stores it
+// again (ClusterStateMachine::restore_membership). That repair is a compare-and-swap like any other
+// proposal of a membership, so only one of several competing repairs and proposals succeeds. A
+// process that may have missed a change of the membership waits longer than the others before it
+// reports that the key is gone. This keeps a node that has been removed in the meantime from
+// restoring its outdated membership while the members are still running.
 #pragma once
 
 #include <cstdint>
@@ -35,7 +35,7 @@ struct ExternalStorePlace {
   EtcdAccess etcd;
   std::string folder;       // used if `etcd` has no endpoints
   MembershipSigner signer;  // also names the key
-  uint64_t instance = 0;    // tells this process from others that were the same node
+  uint64_t instance = 0;    // distinguishes the successive processes of one node
 };
 
 // A membership expires this long after its last process has failed. This is shorter than the time

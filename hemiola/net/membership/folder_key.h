@@ -3,10 +3,11 @@
 //
 // Locks are unreliable on network file systems, but link() is atomic on them: it fails if the name
 // exists, and the server decides that. So each write of the key is a file whose name is its
-// revision, and the highest one counts. To replace revision 7, a process writes a temporary file
-// and links it to the name 8, which only one process can do. The files are never removed, because a
-// slow process could otherwise create a revision for the second time. A client's cache may delay
-// what a process reads, but a write that is based on an outdated read fails.
+// revision (the number of the write), and the highest one counts. To replace revision 7, a process
+// writes a temporary file and links it to the name 8, which only one process can do. The files are
+// never removed, because a slow process could otherwise create a revision for the second time. A
+// client's cache may delay what a process reads, but a write that is based on an outdated read
+// fails.
 //
 // A file begins with the duration of its lease, after which the value expires. The lease runs from
 // its modification time. Readers compare that time with the one that the file system gives to a

@@ -17,8 +17,8 @@
 
 namespace hemiola::net {
 
-// The store's compare-and-swap: whether the proposal may replace the stored membership. The
-// generation is the sequence number of a membership.
+// Whether the proposal may replace the stored membership, as in a compare-and-swap. A generation is
+// the sequence number of a membership, and `after` is the one that the proposer expects to replace.
 inline bool replaces(const Outbox::Proposal& proposal, const Membership& stored) {
   return proposal.after == stored.generation && proposal.membership.generation > proposal.after;
 }

@@ -35,13 +35,15 @@ class MembershipSigner {
   // or in their rendezvous, the address at which node 0 listens.
   const std::string& key() const { return key_; }
 
-  // The value to write directly over `replaced`. REQUIRES: that entry exists, because the revision
+  // Returns `content` with its HMAC, which is valid only as the next write after `replaced`, the
+  // key's current value and revision numbers. REQUIRES: that entry exists, because the revision
   // that will create a missing key cannot be known in advance.
   std::string sign(const std::string& content, const KeyEntry& replaced) const;
   // The content of the entry, or nothing if its value is not authentic.
   std::optional<std::string> verify(const KeyEntry& entry) const;
 
  private:
+  // The HMAC.
   std::string tag(const std::string& content, int64_t create_revision, int64_t version) const;
 
   std::array<unsigned char, 32> derived_secret_{};

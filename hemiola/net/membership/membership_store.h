@@ -20,9 +20,9 @@
 
 namespace hemiola::net {
 
-// A node's connection to the store. It reports MembershipStored when it connects, whenever the
-// membership changes, and once for each proposal. It reports StoreLost when the store does not
-// answer, and keeps trying to reconnect.
+// A node's connection to the store. It reports the event MembershipStored, which has the stored
+// membership, when it connects, whenever the membership changes, and once for each proposal. It
+// reports StoreLost when the store does not answer, and keeps trying to reconnect.
 class MembershipStore {
  public:
   virtual ~MembershipStore() = default;
@@ -44,7 +44,7 @@ std::unique_ptr<MembershipStore> membership_service_at(const std::string& path);
 // Runs the service until the process is ended. It keeps the membership in memory and in the file
 // `path`.view, where a restarted service finds it. Throws Error if it cannot listen.
 [[noreturn]] void serve_membership_store(const std::string& path);
-std::string membership_file(const std::string& path);
+std::string membership_file(const std::string& path);  // returns `path`.view
 // The membership in that file, which is readable even while no service runs; failing that, the one
 // that the service holds. Returns nullopt if there is none yet.
 std::optional<Membership> membership_stored_at(const std::string& path);

@@ -12,7 +12,7 @@ namespace hemiola::net {
 
 class Questions {
  public:
-  // Listens at the Unix socket `path`, and removes it at the end. Throws Error.
+  // Listens at the Unix socket `path`, and removes it on destruction. Throws Error.
   explicit Questions(const std::string& path);
   ~Questions();
   Questions(const Questions&) = delete;
@@ -27,8 +27,8 @@ class Questions {
   Fd listener_;
 };
 
-// Returns nullopt if nobody listens at `path`, and an empty string if no answer came in time.
-// The client's side: sends `question` and returns the answer.
+// The client's side: sends `question` and returns the answer. Returns nullopt if nobody listens at
+// `path`, and an empty string if no answer came in time.
 std::optional<std::string> ask(const std::string& path, const std::string& question);
 
 }  // namespace hemiola::net

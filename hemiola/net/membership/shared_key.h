@@ -9,11 +9,12 @@
 
 namespace hemiola::net {
 
-// The value of a key. A missing key has revision 0.
+// The value of a key, with metadata as in etcd. A revision is a counter that grows with every
+// write. A missing key has revision 0.
 struct KeyEntry {
   std::string value;
   int64_t revision = 0;  // of its last change
-  int64_t lease = 0;
+  int64_t lease = 0;  // the id of the lease with which it was written (SharedKey::lease); 0: none
   int64_t create_revision = 0;
   int64_t version = 0;  // the number of writes since the key was created
 };

@@ -1,5 +1,5 @@
-// Posts one worker's requests (calls.h) to the state machine that runs the tables' protocol in the
-// node's event loop, and counts the time that it waits.
+// Posts one worker's requests (calls.h) to the state machine that runs the protocol of the
+// parameter tables in the node's event loop, and measures how long the worker waits.
 //
 // A worker need not wait for most calls, so a few of each kind may be in flight. The call objects
 // are reused, because they hold long lists that would be expensive to allocate.
@@ -22,7 +22,7 @@ class CallPoster {
   // `stats` has an element for each table.
   CallPoster(TableSet& tables, WorkerPort& port, std::vector<TableStats>& stats);
   // Waits for the calls in flight, and stores the updates that they have not delivered in the
-  // TableSet, which outlives a change of the membership.
+  // TableSet, which outlives a change of the membership (the set of nodes).
   ~CallPoster();
 
   WorkerId worker() const { return port_.worker(); }
@@ -40,13 +40,15 @@ class CallPoster {
 
   // Waits for the call, and adds the waiting time to the field `kind` of this table's statistics.
   void wait(TableCall& call, TableId table, Duration TableStats::*kind);
-  // Returns when the cached copies contain this worker's pushes.
+  // Returns when this node's cached copies of other nodes' rows contain this worker's pushes.
   void wait_for_pushes();
   void wait_for_flushes();
 
  private:
+  // Returns a free call object from `calls`. It waits if `most` of them are in flight.
   template <class C>
   C& next(std::deque<std::unique_ptr<C>>& calls, size_t most, TableId table);
+  // Adds what a completed flush has sent to the statistics.
   void count_sent(FlushCall& call);
 
   TableSet& tables_;

@@ -10,6 +10,7 @@ namespace hemiola::table {
 
 class RotatedAccess final : public TableAccess {
  public:
+  // `table` is the node's state of the table, and `calls` posts requests to the event loop.
   RotatedAccess(NodeTable& table, CallPoster& calls, TableStats& stats);
 
   FetchCall* begin_pull(ReadTime time, ReadKind kind, std::span<const Key> keys,
@@ -25,6 +26,7 @@ class RotatedAccess final : public TableAccess {
   void here(ReadTime time, std::span<const Key> keys, std::span<uint8_t> out) override;
   // Returns the keys to prefetch, which are all of `keys` without repetitions.
   std::vector<Key> keys_to_announce(std::span<const Key> keys) override;
+  // The worker no longer uses the pointers that rows() has returned.
   void give_up_rows(RowUses&) override { holds_rows_ = false; }
   bool holds_rows() const override { return holds_rows_; }
 

@@ -1,9 +1,10 @@
-// A worker's access to a table whose rows are cached one by one (row_service.h).
+// A worker's access to a distributed parameter table whose rows are cached one by one
+// (row_service.h).
 //
-// The worker looks for each row in the partitions that its node owns, and then in the node's cache.
-// It asks the event loop only for the remaining rows. The worker also applies its pushes to the
-// node's own rows itself, so the workers of a node do all this in parallel. table_access.h
-// describes the public methods.
+// The worker looks for each row in the partitions (groups of rows) that its node owns, and then in
+// the node's cache. It asks the node's event loop to fetch only the remaining rows. The worker also
+// applies its pushes (updates) to the node's own rows itself, so the workers of a node do all this
+// in parallel. table_access.h describes the public methods.
 #pragma once
 
 #include "hemiola/table/access/table_access.h"
@@ -41,9 +42,11 @@ class RowAccess final : public TableAccess {
   bool reports_changes() const {
     return tables_.place().nodes > 1 && (tables_.has_backups || table_.policy.has_subscriptions());
   }
+  // Fills own_. With `creates` it may create missing rows.
   void find_own(std::span<const Key> keys, bool creates);
   void list_remote_keys(ReadTime time, std::span<const Key> keys);
-  // Calls use(position, slot) for each remote key with a fresh copy. Lists the others in `fetch_`.
+  // Calls use(position, slot) for each remote key with a fresh copy, where `slot` is the copy's
+  // index in the cache. Lists the others in `fetch_`.
   template <class Use>
   void find_copies(ReadTime time, Use&& use);
   size_t missing_rows() const { return fetch_.keys.size() + fetch_.leased_out.size(); }
@@ -51,6 +54,7 @@ class RowAccess final : public TableAccess {
   // Reads parts of `pull_` until one has to wait for `fetch_`, and returns that.
   FetchCall* pull_parts();
   void finish_part();
+  // Returns one update for each distinct key: the sum of its updates.
   std::span<const float> sum_repeated(std::span<const float> updates);
 
   TableSet& tables_;
@@ -60,8 +64,8 @@ class RowAccess final : public TableAccess {
   TableStats& stats_;
   std::vector<uint8_t> in_place_;  // by partition
   RowFinder finder_;
-  RowUses uses_;
-  FetchCall fetch_;
+  RowUses uses_;     // the rows to which the worker holds pointers
+  FetchCall fetch_;  // the request to the event loop for missing rows
   // What is left of the current pull.
   struct Pull {
     ReadTime time;

@@ -48,6 +48,7 @@ class TableAccess {
   virtual void give_up_rows(RowUses& uses) = 0;
   virtual bool holds_rows() const = 0;
 
+  // A helper that finds the duplicates in a list of keys.
   DistinctKeys& distinct_keys() { return distinct_; }
 
  protected:

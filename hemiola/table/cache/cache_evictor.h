@@ -1,10 +1,11 @@
-// Decides which copies of other nodes' rows a node keeps in its cache.
+// Decides which copies of other nodes' rows of parameters a node keeps in its cache. The node that
+// stores a row is its *owner*.
 //
-// A copy is dropped when it is no longer of use: a temporary copy after the steps for which it was
-// fetched, and a *subscription* (a copy that the owner keeps fresh) when no worker wants the row or
-// it is refreshed repeatedly without being read. When the cache exceeds its budget, the CLOCK
-// algorithm evicts copies that were not used lately. A copy's unsent changes go to the owner first,
-// so dropping it costs only a later fetch.
+// A temporary copy is dropped after the steps for which it was fetched. A *subscription*, which is
+// a copy that the owner keeps fresh, is dropped when no worker wants the row, or when it is
+// refreshed repeatedly without being read. When the cache exceeds its budget, the CLOCK algorithm
+// evicts copies that were not used lately. A copy's unsent changes go to the owner first, so
+// dropping it costs only a later fetch.
 //
 // Time is counted in ticks (ends of steps), summed over all workers that use the cache.
 //
@@ -49,6 +50,7 @@ class CacheEvictor {
  private:
   bool can_drop(const CacheEntry& copy) const;
   bool is_useless(const CacheEntry& copy) const;
+  // Arranges for the slot to be reviewed at that tick.
   void schedule(uint32_t slot, int64_t tick);
   void drop(uint32_t slot);
   void evict();
@@ -58,12 +60,14 @@ class CacheEvictor {
   RowCache& cache_;
   UpdateSender& sender_;
   const WantedRows& wanted_;
+  // The ticks that pass while each worker takes one step.
   const int64_t ticks_per_clock_;
   int64_t ticks_ = 0;
   // Slots to review, by tick. A slot may have another copy by then, which does no harm.
   std::map<int64_t, std::vector<uint32_t>> reviews_;
   uint32_t hand_ = 0;               // of the CLOCK algorithm
   size_t size_of_next_search_ = 0;  // a smaller cache is not searched for copies to evict
+  // By owner, the ended subscriptions that tell_owners() has yet to report.
   KeyLists unsubscribed_;
 };
 

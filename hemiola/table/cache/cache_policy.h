@@ -31,16 +31,17 @@ class CachePolicy {
   bool leases() const { return placement_.moves(); }
   // Subscriptions end with the intents that caused them.
   bool follows_intents() const { return placement_.adapts() && !replicates_all(); }
-  // A node that has announced a row keeps a copy when another node wants the row too.
+  // A node that has an intent for a row keeps a copy when another node wants the row too.
   bool shares_wanted_rows() const { return placement_.kind == Placement::Kind::intent; }
 
-  // For a row that a worker needs now, and has not announced.
+  // The kind of copy to request for a row that a worker needs now, and has not announced.
   CopyMode mode_on_demand() const {
     const bool eager = placement_.adapts() ? replicates_all() : is_eager_;
     return eager ? CopyMode::subscription : CopyMode::temporary;
   }
-  // For an announced row. In a table that exceeds the cache most rows are evicted before their next
-  // use, so SSP fetches them for one step only, and their owners need not track subscribers.
+  // The kind of copy to request for an announced row. In a table that exceeds the cache most rows
+  // are evicted before their next use, so SSP (bounded staleness) fetches them for one step only,
+  // and their owners need not track subscribers.
   CopyMode mode_on_intent() const {
     if (leases()) return CopyMode::lease;
     const bool subscribes = placement_.adapts() || is_eager_ || (rule_.bound > 0 && fits_);
@@ -62,7 +63,10 @@ class CachePolicy {
   bool gathers_changes() const { return placement_.adapts() && !rule_.bounded(); }
 
  private:
+  // Its `bound` is how many clocks stale a row may be, and `push` says that owners refresh copies
+  // without being asked.
   const StalenessRule rule_;
+  // Its adapts() is true for every placement but "static", and moves() for those that lease rows.
   const Placement placement_;
   const bool lossy_;
   const bool fits_;

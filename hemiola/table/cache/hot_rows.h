@@ -1,5 +1,5 @@
-// Finds the *hot* rows: those that this node uses so often that it should always have a copy of
-// them.
+// Finds the *hot* rows of a distributed parameter table: those that this node uses so often that it
+// should always have a copy of them.
 //
 // Counting every key would take memory in proportion to the table. This class uses the frequent
 // items algorithm of Misra and Gries instead: it has a fixed number of counters, and when they are
@@ -16,8 +16,8 @@ namespace hemiola::table {
 
 class HotRows {
  public:
-  // With Placement::kCounted, the rows above a threshold are hot, and otherwise the `wanted` most
-  // used ones. There are never more than `limit`.
+  // The `wanted` most used rows are hot. If `wanted` is Placement::kCounted (0), all rows whose use
+  // exceeds a threshold (kHotShare) are hot instead. There are never more than `limit`.
   HotRows(uint32_t wanted, size_t limit);
 
   void count(std::span<const Key> keys);

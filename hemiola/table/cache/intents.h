@@ -1,4 +1,5 @@
-// Intents: the rows that the workers of a node have announced they will use, and when.
+// Intents: the rows of parameters that the workers of a node have announced they will use, and
+// when.
 //
 // Fetching a row too late makes a worker wait, and fetching it too early takes it from other nodes
 // or keeps a copy fresh for nothing. Workers may therefore announce rows as early as they like, and
@@ -49,11 +50,11 @@ class Intents {
   using ByClock = std::map<int64_t, std::vector<Intent>>;
   struct Worker {
     Clock clock;
-    Instant since;
+    Instant since;  // when its clock last advanced
     bool has_ticked = false;
-    double ns_per_tick = 0;
-    ByClock future;  // by first clock
-    ByClock active;  // by last clock
+    double ns_per_tick = 0;  // the estimated duration of one of its steps
+    ByClock future;          // by first clock
+    ByClock active;          // by last clock
   };
 
   // Removes and returns the intents up to and including `clock`.

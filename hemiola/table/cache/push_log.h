@@ -1,11 +1,13 @@
 // A log of the pushes (batches of row updates) that this node has sent for one table. A push is
-// kept until the owners of its rows report it *safe*: all their backups contain it too.
+// kept until the *owners* of its rows, the nodes that store them, report it *safe*, which means
+// that all their backups contain it too.
 //
 // The log has two uses. If an owner fails, its backup may lack the latest pushes, so they are sent
 // again. And a row that arrives from its owner may lack our pushes that were still in flight, so
 // they are applied to it once more, which lets a worker read its own writes.
 //
-// Pushes are numbered from 1, and the numbers continue across changes of the membership.
+// Pushes are numbered from 1, and the numbers continue across changes of the membership (the set of
+// nodes).
 #pragma once
 
 #include <deque>
@@ -29,7 +31,8 @@ class PushLog {
     PushHead head;
     Bytes records;
     std::vector<RecordRef> previous;  // for each record: the one before it for the same row
-    // The owners that have not confirmed it. After a failure its rows may have several owners.
+    // The number of owners that have not yet confirmed it as received, and as safe. After a failure
+    // its rows may have several owners.
     uint32_t not_received_by = 0;
     uint32_t not_safe_at = 0;
   };
@@ -64,7 +67,7 @@ class PushLog {
   };
   struct Owner {
     std::deque<Sent> not_safe;
-    size_t received = 0;  // so many of them have arrived
+    size_t received = 0;  // how many of `not_safe` the owner has received
     size_t bytes = 0;
   };
 

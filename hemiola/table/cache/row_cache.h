@@ -1,8 +1,9 @@
 // A node's copies of rows that other nodes own, which its workers share.
 //
 // A copy has a *value*, which workers read and change in place, and usually a *base*: the value
-// that its owner knows, or will know when our pushes have arrived. Their difference has not been
-// sent yet. A worker *pins* the copies to which it holds pointers, and these are not evicted.
+// that its owner knows, or will know when our pushes (messages with updates) have arrived. Their
+// difference has not been sent yet. A worker *pins* the copies to which it holds pointers, and
+// these are not evicted.
 //
 // Thread safety: only the event loop changes the index and the entries, under the exclusive lock if
 // the change concerns what workers read: the index, `state`, `complete` and the rounds. Workers
@@ -36,19 +37,19 @@ struct alignas(16) CacheEntry {
 
   Key key;
   RecordRef last_push;     // this node's last update of the row since the entry was made
-  int64_t keep_until = 0;  // in steps of all the node's workers (CacheEvictor)
+  int64_t keep_until = 0;  // for CacheEvictor; counts the steps of all workers of the node
   Clock complete;          // it contains all updates of earlier clocks
-  Clock requested;         // the highest PullHead::needed of the pulls in flight
+  Clock requested;         // the highest `complete` that a pull in flight has asked for
   NodeId owner;
-  uint32_t pulls_in_flight = 0;
+  uint32_t pulls_in_flight = 0;  // unanswered requests to the owner for this row
   std::atomic<uint32_t> pins{0};
-  std::atomic<bool> used{false};  // since the last refresh, or the last turn of the evictor
+  std::atomic<bool> used{false};  // since the last refresh, or the last check for eviction
   State state = State::free;
   bool has_value = false;
-  bool dirty = false;        // it may have unsent changes, and is listed in the UpdateSender
-  bool announced = false;    // it was prefetched, so its next use will be announced ahead too
-  bool subscribing = false;  // a subscription or a lease has been requested
-  uint8_t unused_refreshes = 0;
+  bool dirty = false;            // it may have unsent changes, and is listed for sending
+  bool announced = false;        // it was prefetched, so its next use will be announced ahead too
+  bool subscribing = false;      // a subscription or a lease has been requested
+  uint8_t unused_refreshes = 0;  // how many refreshes in a row no worker has used
   float residual = 0;  // the largest rounding error that lossy compression has left unsent
 
   bool is_subscribed() const { return state >= State::subscribed; }
@@ -75,6 +76,7 @@ class RowCache {
   }
   [[nodiscard]] std::unique_lock<std::shared_mutex> lock() { return std::unique_lock(mutex_); }
 
+  // Returns the *slot* (the number of the entry) of a key, or kNoSlot.
   uint32_t find(Key key) const { return index_.find(key); }
   // The same for many keys, which is faster.
   void find(std::span<const Key> keys, std::vector<uint32_t>& slots) const;
@@ -122,16 +124,16 @@ class RowCache {
   const uint32_t row_length_;
   const bool with_base_;
   const size_t capacity_;
-  const size_t stride_;
-  const size_t slot_bytes_;  // an entry, followed by its value and its base
-  const uint32_t shift_, mask_;
+  const size_t stride_;          // the floats of a value together with its base
+  const size_t slot_bytes_;      // an entry, followed by its value and its base
+  const uint32_t shift_, mask_;  // split a slot into a chunk and a position in it
   mutable std::shared_mutex mutex_;
   KeyIndex index_;
   ChunkPool pool_;
   std::vector<std::byte*> chunks_;
   uint32_t slots_ = 0;
   std::vector<uint32_t> free_slots_;
-  std::vector<Clock> rounds_;  // by owner
+  std::vector<Clock> rounds_;  // by owner: the `complete` of its last round of refreshes
 };
 
 }  // namespace hemiola::table

@@ -1,10 +1,10 @@
 // Sends pulls (requests for copies of rows) to the nodes that own the rows, and puts the rows that
 // arrive into the cache.
 //
-// An arriving row must not undo this node's own updates. The pushes that were still in flight when
-// the owner sent it are replayed, and the unsent difference between the copy's value and its base
-// (the value before the local changes) is kept. Rows from one owner arrive in the order in which it
-// read them, so a read never returns an older value than an earlier read did.
+// An arriving row must not undo this node's own updates. So the pushes (updates) that had not
+// reached the owner when it sent the row are applied to it again, and so are the local changes that
+// have not been sent yet. Rows from one owner arrive in the order in which it read them, so a read
+// never returns an older value than an earlier read did.
 //
 // A pull waits at the owner until the rows contain all updates before a given clock (a count of
 // steps). This cannot deadlock, because a worker only waits for a clock that it has reached itself.
@@ -23,15 +23,17 @@ namespace hemiola::table {
 // The caller holds the cache's exclusive lock.
 class RowFetcher {
  public:
+  // `context` is shared by the node's table protocols. `wanted` and `intents` say which rows this
+  // node's workers will need. A table may have several caches, and `cache_number` selects one.
   RowFetcher(Context& context, NodeTable& table, uint32_t cache_number, UpdateSender& sender,
              CacheEvictor& evictor, const WantedRows& wanted, Intents& intents);
 
   // Pins the rows for the worker, which protects them from eviction, and counts those that it has
   // to wait for in `call.missing`.
   void fetch(FetchCall& call);
-  // Requests other nodes' rows that will be used for `clocks` from now. Temporary copies will
-  // contain all updates of clocks below `needed`. It stops early if too much of the cache is
-  // waiting for rows.
+  // Requests other nodes' rows that will be used during the next `clocks` clocks. `mode` says
+  // whether the owner keeps the copies fresh. If it does not, they will contain all updates of
+  // clocks below `needed`. It stops early if too much of the cache is waiting for rows.
   void prefetch(std::span<const Key> keys, CopyMode mode, Clock needed, int64_t clocks);
   // Called when a worker has ended a step. Gives the owners that keep copies fresh a *credit*: the
   // permission to send one more *round*, or batch, of refreshed rows.
@@ -72,11 +74,11 @@ class RowFetcher {
   const WantedRows& wanted_;
   Intents& intents_;
 
-  std::vector<Draft> drafts_;  // by owner
-  std::vector<NodeId> drafted_;
+  std::vector<Draft> drafts_;    // by owner
+  std::vector<NodeId> drafted_;  // the owners that have a draft
   uint32_t last_request_ = 0;
-  // Under the placement "static" a pull is answered as a whole and without keys. This holds the
-  // cache slots of each such pull, by the number of the request.
+  // With the setting sync.placement = static, a pull is answered as a whole and without keys. This
+  // holds the cache slots of each such pull, by the number of the request.
   std::unordered_map<uint32_t, std::vector<uint32_t>> pulls_;
   size_t rows_in_flight_ = 0;
   std::vector<std::vector<Waiting>> waiting_;  // by owner
@@ -85,6 +87,7 @@ class RowFetcher {
   std::vector<Credit> credits_;  // by owner
   std::vector<NodeId> owed_credits_;
 
+  // The owner and the start of the pull whose round trip is being measured.
   std::optional<std::pair<NodeId, Instant>> timed_pull_;
   RowPacker packer_;
   std::vector<float> scratch_;

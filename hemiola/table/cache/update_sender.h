@@ -1,4 +1,6 @@
-// Turns the updates of a node's workers into pushes to the rows' owners.
+// Turns the updates of a node's workers into pushes, which are messages to the nodes that own the
+// updated rows of parameters. The node has *copies* of these rows in a cache, each in a numbered
+// *slot*.
 //
 // Updates come in two ways. Client::push() passes them explicitly, and they are sent at once and
 // also applied to the cached copy. Or workers change a copy in place, and the difference between
@@ -6,9 +8,10 @@
 // node holds the row's *lease*, the right to change it without telling the owner, the changes wait
 // until the lease ends or write_back() is called.
 //
-// Every push is logged. Each copy knows the logged records of its row, so those that an arriving
-// row lacks can be replayed. A pull reaches the owner after all earlier pushes, so an evicted copy
-// needs no such list.
+// Every push is logged. A row that arrives from its owner may lack this node's latest pushes, so
+// each copy lists the logged updates of its row, and the missing ones are applied again. An evicted
+// copy needs no such list, because a new request for the row reaches the owner after all earlier
+// pushes.
 #pragma once
 
 #include <optional>
@@ -32,7 +35,7 @@ class UpdateSender {
   // the reproducible mode, owners apply updates in that order.
   void set_author(WorkerId worker, Clock clock) { worker_ = worker, clock_ = clock; }
   void push(const RemoteUpdates& updates);
-  // A worker may have changed these copies in place.
+  // Marks these copies as dirty, which means that a worker may have changed them in place.
   void mark_dirty(std::span<const uint32_t> slots);
   // At the end of a step: sends the changes of copies that are not leased, unless the CachePolicy
   // lets them accumulate for a few more steps.
@@ -47,7 +50,7 @@ class UpdateSender {
   // In addition sends the changes of copies that are not marked dirty yet, because their workers
   // were stopped in the middle of a step.
   void write_back_every_copy();
-  // The same for one copy.
+  // Sends one copy's changes without compression.
   void send_exactly(uint32_t slot);
 
   struct Totals {
@@ -76,7 +79,7 @@ class UpdateSender {
   void send_coded_delta(uint32_t slot);
   // Returns where the update of a new record is to be written. `copy` may be nullptr.
   std::byte* add_record(NodeId owner, UpdateKind kind, Key key, CacheEntry* copy);
-  void close(NodeId owner);
+  void close(NodeId owner);  // sends the draft for this owner
 
   Context& context_;
   NodeTable& table_;
@@ -84,19 +87,21 @@ class UpdateSender {
   WorkerId worker_;
   Clock clock_;
   OptimizerStep step_;
-  std::vector<Draft> drafts_;  // by owner
-  std::vector<NodeId> drafted_;
+  std::vector<Draft> drafts_;    // by owner
+  std::vector<NodeId> drafted_;  // the owners that have a draft
   size_t expected_records_ = 0;  // in each draft
   Totals totals_;
 
   // Slots of dirty copies. These lists may have repetitions, and slots that are clean again.
   std::vector<uint32_t> dirty_;
   std::vector<uint32_t> dirty_leases_;
-  std::vector<uint32_t> with_residuals_;  // the same for copies with a CacheEntry::residual
+  std::vector<uint32_t> with_residuals_;  // the same for copies whose compression error is unsent
+  // For send_due(): how often copies were marked dirty, and for how many steps changes have
+  // accumulated.
   uint64_t uses_of_dirty_ = 0;
   uint32_t ticks_gathered_ = 0;
 
-  RowPacker packer_;
+  RowPacker packer_;  // applies the lossy compression
   std::vector<float> delta_;
   std::vector<std::byte> encoded_;
   std::vector<uint32_t> slots_;

@@ -1,6 +1,7 @@
-// The rows of one table that this node's workers will use soon, or use all the time. Under every
-// placement but "static" (options/placement.h), this decides which cached copies the node keeps,
-// and which leases (rights to change a row without telling its owner).
+// The rows of one table that this node's workers will use soon, or use all the time. This decides
+// which cached copies of other nodes' rows the node keeps, and which leases (rights to change a row
+// without telling the node that owns it). It does not apply if the table's *placement*, its policy
+// for copying and moving rows (options/placement.h), is "static".
 //
 // A row is wanted while an *intent*, a worker's announcement of its use, is active (intents.h), or
 // while it is *hot*, that is, among the most used rows (hot_rows.h).
@@ -42,6 +43,7 @@ class WantedRows {
   std::optional<HotRows> hot_rows;
 
  private:
+  // Whether an intent is enough to keep the row when another node wants it too.
   const bool shares_;
   KeyIndex intents_;  // how many active intents name each key
 };

@@ -1,5 +1,6 @@
-// The options of one distributed table: its shape, how stale a read may be (staleness.h), where its
-// rows live (placement.h), and how they are compressed. All nodes must use the same options.
+// The options of one distributed table (a matrix of parameters): its shape, how stale a read may be
+// (staleness.h), where its rows live (placement.h), and how they are compressed. All nodes must use
+// the same options.
 //
 // Under *rotation* (as in DSGD) the engine moves whole partitions of a table to the node that needs
 // them, instead of single rows. It does so by storing each partition as one long row of a physical
@@ -24,7 +25,7 @@ enum class Sabotage : uint8_t {
   // Copies and updates:
   refresh_overwrites,  // a row that arrives overwrites the unsent changes of its copy
   replay_skipped,      // pushes in flight are not applied to a row that arrives
-  bound_off_by_one,    // a read accepts a copy that is one clock too old
+  bound_off_by_one,    // a read accepts a copy that is one step too old
   applied_twice,       // some pushes are applied twice
   acked_but_lost,      // some pushes are acknowledged but not applied
   residual_forgotten,  // the part of an update that a lossy coding drops is never sent
@@ -64,17 +65,18 @@ struct TableOptions {
   // threads change the same float at once, one change may be lost (Hogwild).
   bool exact = true;
 
-  // How updates and fetched rows are compressed. `bsp strict` allows only uncompressed floats.
+  // How updates and fetched rows are compressed. Bulk synchronous training that must be
+  // reproducible bit by bit (`bsp strict`) allows only uncompressed floats.
   RowCoding coding;
 
   // The least time between two backups of changed rows, so that repeated changes of a row travel
-  // together. Under async it also separates the refreshes of copies, unless the placement is
-  // static. Keep it short: nodes that change a hot row without seeing each other's changes
-  // overshoot.
+  // together. Without a staleness bound (async) it is also the least time between two refreshes of
+  // cached copies, unless the placement is "static". Keep it short: nodes that change a frequently
+  // used row without seeing each other's changes overshoot.
   Duration pace = milliseconds(10);
-  // After a change of the membership, workers wait until a table of up to this size is spread
-  // evenly over the nodes and backed up. The partitions of a larger table are copied while they
-  // train.
+  // After a change of the membership (the set of nodes), workers wait until a table of up to this
+  // size is spread evenly over the nodes and backed up. The partitions of a larger table are copied
+  // while they train.
   size_t large_bytes = size_t{16} << 20;
   Sabotage sabotage = Sabotage::none;
 

@@ -1,10 +1,11 @@
 // Placement: which nodes besides its owner hold a row, and for how long.
 //
 // A remote access costs far more than a local one, and the best remedy depends on how a model uses
-// its rows. All placements share one mechanism. A row has exactly one owner. A node announces which
-// rows it will use, which is called an *intent* (cache/intents.h), and then either gets copies
-// that are kept fresh while the intent lasts, or the rows *move* to it. A move is a lease: the node
-// changes the row as if it were its own, until the owner recalls it for another user.
+// its rows. All placements share one mechanism. A row has exactly one owner. The *hottest* rows are
+// those that are used most. A node announces which rows it will use, which is called an *intent*
+// (cache/intents.h), and then either gets copies that are kept fresh while the intent lasts, or the
+// rows *move* to it. A move is a lease: the node changes the row as if it were its own, until the
+// owner recalls it for another node.
 //
 //   static      the key determines the owner; copies stay fresh while they are used
 //   relocate    a row moves to the node that announced it last (Lapse)
@@ -30,14 +31,14 @@ struct Placement {
   static constexpr uint32_t kCounted = 0;
 
   Kind kind = Kind::fixed;
-  // replicate, nups: how many of the most used rows every node holds. With kCounted, it holds those
-  // that are used far more often than the others.
+  // For `replicate` and `nups`: how many of the most used rows every node holds. With kCounted, it
+  // holds those that are used far more often than the others.
   uint32_t hot = kCounted;
 
   // Rows may move to the nodes that use them.
   bool moves() const { return adapts() && kind != Kind::replicate; }
   bool rotates() const { return kind == Kind::rotate; }
-  // Every node holds some of the rows.
+  // Some or all rows are copied to every node.
   bool replicates() const { return kind == Kind::replicate || kind == Kind::nups; }
   // True for every placement but "static" (Kind::fixed).
   bool adapts() const { return kind != Kind::fixed; }

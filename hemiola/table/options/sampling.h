@@ -12,8 +12,8 @@
 //   local         only from the rows on this node              none: exact among local rows
 //
 // A draw is *announced* when the worker says ahead of time that it will need it, so that its row
-// can be prefetched. The levels of conformity in the last column are those of Renz-Wieland et al.,
-// "NuPS", SIGMOD 2022.
+// can be prefetched. The first word in the last column is the rule's level of conformity to the
+// distribution, as defined by Renz-Wieland et al., "NuPS", SIGMOD 2022.
 #pragma once
 
 #include <cstdint>
@@ -30,8 +30,8 @@ struct SamplingRule {
   enum class Kind : uint8_t { independent, pool, postponed, local };
 
   Kind kind = Kind::independent;
-  uint32_t reuse = 16;   // pool
-  uint32_t group = 250;  // pool
+  uint32_t reuse = 16;   // U of pool(U, G)
+  uint32_t group = 250;  // G of pool(U, G)
 
   std::string name() const;            // as parse_sampling reads it
   std::string_view preserves() const;  // "conforming", "bounded", "long-term", "none"

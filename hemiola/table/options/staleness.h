@@ -1,5 +1,5 @@
-// The consistency model of a table: how stale a value a worker may read, and how far it may run
-// ahead of the others.
+// The consistency model of a table of parameters: how stale a value a worker may read, and how far
+// it may run ahead of the others.
 //
 // Waiting for all workers after every step is slow, but unbounded staleness can prevent
 // convergence. In the stale synchronous parallel model (SSP) each worker counts its steps with a
@@ -34,8 +34,9 @@ struct StalenessRule {
   // be fresh enough.
   bool fetches_ahead() const { return push || bound > 0; }
 
-  // A read at clock c needs a copy that has all updates of clocks below the result. `floor` is the
-  // clock of the last barrier: everybody sees what came before it, whatever the bound.
+  // Returns the clock below which a copy must have all updates, if it is to be read at clock c.
+  // `floor` is the clock of the last barrier: everybody sees what came before it, whatever the
+  // bound.
   Clock needed(Clock c, Clock floor) const {
     if (!bounded() || c.value - bound < floor.value) return floor;
     return Clock{c.value - bound};
@@ -49,8 +50,8 @@ struct StalenessRule {
   std::string name() const;  // "bsp", "bsp strict", "ssp(3)", "essp(3)", "async"
 };
 
-// Reads "shared", "bsp", "bsp strict", "ssp(3)", "essp(3)", "async"; throws Error that lists
-// them. "shared" is async on one node.
+// Parses "shared", "bsp", "bsp strict", "ssp(3)", "essp(3)", "async"; throws Error that lists them.
+// "shared" is async on one node.
 StalenessRule parse_staleness(std::string_view text);
 
 }  // namespace hemiola

@@ -1,7 +1,8 @@
-// What the owner of rows knows about other nodes' cached copies of them: who has subscribed to each
-// row (and so gets its changes), who holds its lease (the right to change it without telling the
-// owner, until the owner recalls it), and whose copy lacks a change. Only rows with subscribers
-// have an entry, so the caches of the other nodes bound its size.
+// Each row of parameters is stored by one node, its *owner*, and other nodes may cache it. In this
+// directory the owner records who has subscribed to a row (and so gets its changes), whose copy
+// lacks a change, and who holds the row's *lease*. That is the right to change the row without
+// telling the owner, until the owner recalls it. Only rows with subscribers have an entry, so the
+// caches of the other nodes bound its size.
 #pragma once
 
 #include <bit>

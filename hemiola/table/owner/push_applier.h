@@ -3,12 +3,13 @@
 // contained in all backups of the rows.
 //
 // A sender's pushes arrive in the order of their numbers, so one number for each sender says which
-// of them the rows contain. After a change of the membership, senders resend what was not safe, and
-// each partition skips the pushes that it contains already (CopyState::watermarks).
+// of them the rows contain. After the set of nodes has changed, senders resend what was not safe,
+// and each partition (group of rows) skips the pushes that it contains already
+// (CopyState::watermarks).
 //
-// A strict (bitwise reproducible) table holds pushes back until all workers have finished that
-// clock, or step, and then applies them in the order of their workers, so that sums are rounded in
-// the same way in every run.
+// A strict (bitwise reproducible) table holds pushes back until all workers have finished the step
+// (also called the *clock*) that made them, and then applies them in the order of their workers, so
+// that sums are rounded in the same way in every run.
 #pragma once
 
 #include <functional>
@@ -25,7 +26,9 @@ class PushApplier {
  public:
   using OnChange = std::function<void(std::span<const OwnedRow> rows, NodeId author)>;
 
-  // `finders` look up rows by their keys. There is one for each member and each leaving node.
+  // `context` holds what the parts of the tables' protocol share, and `table` is this node's state
+  // of the table. `finders` look up rows by their keys; there is one for each node, including those
+  // that are leaving the job. `on_change` is told which rows a push has changed.
   PushApplier(Context& context, NodeTable& table, std::vector<RowFinder>& finders,
               OnChange on_change);
 
@@ -47,10 +50,10 @@ class PushApplier {
   struct Push {
     NodeId from;
     PushHead head;
-    Bytes records;
+    Bytes records;  // the updates of its rows
   };
   struct Sender {
-    PushStatus status;
+    PushStatus status;  // which of its pushes have arrived, and which are safe
     size_t unreported_bytes = 0;
     // `status` has changed, and has not been sent yet.
     bool has_news = false;

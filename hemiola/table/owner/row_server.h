@@ -1,16 +1,18 @@
-// Serves the rows that this node owns: answers pulls, keeps subscribed copies fresh, and grants and
-// recalls leases.
+// Serves the parameter rows that this node owns: answers pulls (read requests), keeps subscribed
+// copies fresh, and grants and recalls leases.
 //
 // A pull waits until the rows contain all updates of the clocks (training steps) that it needs.
-// Subscribers, the nodes that have asked for their copies to be kept fresh, get the rows that
-// others have changed in *rounds*, each of which ends with the clock through which all their copies
-// are now complete. Under a staleness bound a round is sent whenever that clock advances. In
-// addition a subscriber gives a *credit* for one round when one of its steps ends, so a slow node
-// is not flooded, and a row that changes often is sent once in each round.
+// A *subscriber* is a node that has asked for its copies to be kept fresh. It gets the rows that
+// others have changed in batches called *rounds*. A round ends with a clock: the subscriber's
+// copies now contain all updates from before it. Under a staleness bound a round is sent whenever
+// that clock advances. In addition a subscriber gives a *credit* for one round when one of its
+// steps ends, so a slow node is not flooded, and a row that changes often is sent once in each
+// round.
 //
-// The holder of a lease updates its own copy of the row and may delay sending that, even beyond the
-// staleness bound. Nobody can notice that, because the owner recalls the lease before anyone else
-// reads the row. Other nodes' pushes are still applied here and reach the holder as a refresh.
+// A *lease* lets one other node update its own copy of a row and delay sending the changes, even
+// beyond the staleness bound. Nobody can notice that, because the owner recalls the lease before
+// anyone else reads the row. Other nodes' pushes (updates) are still applied here and reach the
+// holder as a refresh.
 #pragma once
 
 #include <map>
@@ -47,8 +49,8 @@ class RowServer {
     directory_.mark_stale(directory_.find(table_.store->key_of(row)), author);
     rounds_may_be_due_ = true;
   }
-  // This node's workers need these rows of its own, so their leases must end. If `call` is given,
-  // its `missing` counts the rows that have not come back yet.
+  // This node's workers need these rows, which it owns, so any leases on them must end. If `call`
+  // is given, its `missing` counts the rows that have not come back yet.
   void reclaim(std::span<const Key> keys, FetchCall* call);
   // This node's workers no longer need these rows, so a single subscriber may get the lease.
   void offer_leases(std::span<const Key> keys);
@@ -77,7 +79,8 @@ class RowServer {
     Clock told;  // the clock that its last round has announced
     Instant next_round;
   };
-  // A row to send. Without values it has not been created, and has its initial ones.
+  // A row to send. If `values` is null, the row has not been created yet and has its initial
+  // values.
   struct Outgoing {
     Key key;
     const float* values = nullptr;
@@ -96,11 +99,11 @@ class RowServer {
 
   Context& context_;
   NodeTable& table_;
-  const WantedRows& wanted_;
+  const WantedRows& wanted_;  // the rows that this node's workers will use soon
   const std::vector<uint64_t>& applied_;
   std::vector<RowFinder>& finders_;
-  Directory directory_;
-  Clock complete_;
+  Directory directory_;  // who subscribes to each row, and who holds its lease
+  Clock complete_;       // see advance()
   Clock last_barrier_;
   std::vector<Pull> early_pulls_;  // which need a later clock than `complete_`
   std::unordered_map<Directory::EntryId, std::vector<Waiter>> waiters_;

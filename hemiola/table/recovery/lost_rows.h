@@ -1,4 +1,5 @@
-// Replaces rows that were lost because their owner and their backup both failed, and warns of it.
+// Replaces parameter rows that were lost because the node that owned them and the node with their
+// backup both failed, and warns of it.
 //
 // The rows come from a *source* (row_source.h), which is a checkpoint. Sources have increasing
 // numbers, so that the nodes can agree on the newest. Without one, rows get their initial values.
@@ -22,8 +23,8 @@ class LostRows {
   uint32_t newest_source() const { return source_ ? source_->newest() : 0; }
   // All nodes must use the same source: the newest that any of them knows.
   void choose_source(uint32_t number) { chosen_ = number; }
-  // Works towards opening the source. If it returns false, it has asked for another event, in which
-  // the caller must try again.
+  // Does a limited part of the work of opening the source. If it returns false, it has scheduled
+  // another event of the node's event loop, in which the caller must call it again.
   bool prepare();
   // The chosen source, or nullptr if there is none. REQUIRES: prepare() has returned true.
   RowSource* source();
@@ -37,7 +38,7 @@ class LostRows {
   Context& context_;
   RowSource* const source_;
   uint32_t chosen_ = 0;
-  std::optional<std::string> name_;  // once the source has been opened; empty: that has failed
+  std::optional<std::string> name_;  // the opened source's name; empty: opening has failed
   std::map<std::string, RowsRecovered> by_table_;
 };
 

@@ -1,6 +1,6 @@
-// Decides after a change of the membership who owns each partition of a table. It is a pure
-// function of the nodes' inventories (their lists of the partitions of which they have copies), so
-// all nodes come to the same result without further messages.
+// Decides who owns each partition (group of rows) of a parameter table after a node has failed,
+// left or joined. It is a pure function of the nodes' inventories (their lists of the partitions of
+// which they have copies), so all nodes come to the same result without further messages.
 //
 // The newest copy of a partition is its *source*. A partition goes to its *home*, the node that
 // owns it when the load is balanced (layout.h), if that is quick: because the table is small, or
@@ -20,24 +20,26 @@ namespace hemiola::table {
 struct PartitionPlan {
   struct Copy {
     NodeId node;
-    CopyRecord record;
+    CopyRecord record;  // its entry in that node's inventory, with its version
   };
 
   NodeId owner;
   std::optional<Copy> source;  // none: the partition is lost
-  std::vector<Copy> current;   // the other copies that the source's changed rows bring up to date
-  std::vector<NodeId> stale;   // the remaining copies
+  // Other copies that are recent enough to catch up from the source's latest changes.
+  std::vector<Copy> current;
+  std::vector<NodeId> stale;  // the nodes with any remaining copies
   bool lost_its_owner = false;
 };
 
 struct OwnershipPlan {
   std::vector<PartitionPlan> partitions;
-  uint64_t rows = 0;  // in all sources
-  bool is_large = false;
+  uint64_t rows = 0;        // in all sources
+  bool is_large = false;    // the table exceeds TableOptions::large_bytes
   bool is_balanced = true;  // every partition goes to its home
 };
 
-// `inventories` has the copies of each member and leaving node. REQUIRES: their partitions exist.
+// `inventories` has a list for each node that stays or is leaving, and `homes` is indexed by
+// partition. REQUIRES: all listed partitions exist.
 OwnershipPlan plan_ownership(std::span<const std::vector<CopyRecord>> inventories,
                              std::span<const NodeId> homes, const Place& place,
                              const TableOptions& options);

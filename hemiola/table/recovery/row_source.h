@@ -1,5 +1,5 @@
-// An interface to rows that come from outside the nodes' memory: from a checkpoint when a job
-// resumes, or when a partition was lost with all nodes that had it.
+// An interface to parameter rows that come from outside the nodes' memory: from a checkpoint when a
+// job resumes, or when a partition (a group of rows) was lost with all nodes that had it.
 #pragma once
 
 #include <functional>
@@ -10,8 +10,8 @@
 
 namespace hemiola {
 
-// Tables and keys are those of the model, even where the engine stores a table of the model as
-// several tables of whole partitions (TableSet::model_table_of).
+// Table ids and keys are those that the model has declared, even where the engine internally splits
+// such a table into several tables whose rows are whole partitions (TableSet::model_table_of).
 class RowSource {
  public:
   using Visit = std::function<void(Key, std::span<const float> row)>;
@@ -28,10 +28,12 @@ class RowSource {
   // its name for messages ("the checkpoint of epoch 3"). An empty name means that there is none,
   // and then no rows are asked for.
   virtual std::string open(uint32_t number) = 0;
-  // For a dense table. Returns false if the source lacks the row, which then has its initial value.
+  // For a dense table, whose keys are 0 to n - 1. Returns false if the source lacks the row, which
+  // then has its initial value.
   virtual bool fill(TableId table, Key key, std::span<float> row) = 0;
-  // For a sparse table: visits each row of one partition (store/partitioning.h) once. The order
-  // must be the same on all nodes, because a backup must have its rows in its owner's order.
+  // For a sparse table, whose keys are any 64-bit numbers: visits each row of one partition
+  // (store/partitioning.h) once. The order must be the same on all nodes, because a backup must
+  // have its rows in its owner's order.
   virtual void each_in_partition(TableId table, uint32_t partition, const Visit& visit) = 0;
   // No more rows will be asked for.
   virtual void close() {}

@@ -1,5 +1,5 @@
-// The backups of a rotated table, whose partitions move as a whole to the node that needs them
-// (rotation.h).
+// The backups of a rotated table, whose partitions (groups of rows) move as a whole to the node
+// that needs them (rotation.h).
 //
 // A partition is large and changes all the time, so it is backed up as a whole and seldom, in
 // *rounds*. For each partition this class knows the version that will contain the node's last
@@ -17,7 +17,7 @@
 namespace hemiola::table {
 
 // Sends a partition's values. Returns where they are in the outgoing message; the pointer is valid
-// until the next Frames::open(). Throws NonFiniteValue.
+// until the next message is begun (Frames::open()). Throws NonFiniteValue.
 const float* send_partition(Context& context, const NodeTable& table, NodeId to, Section kind,
                             const PartitionHead& head, const float* values);
 
@@ -40,6 +40,7 @@ class RotatedBackups {
   // These handle the messages `partition_backup` and `partition_safe` (messages.h).
   void on_backup(const PartitionHead& head, const float* values);
   void on_safe(const PartitionHead& head);
+  // Sends queued partitions as far as flow control allows, and completes the rounds that are safe.
   void poll();
 
  private:
@@ -53,15 +54,17 @@ class RotatedBackups {
 
   Context& context_;
   NodeTable& table_;
+  // False if rows have no backups, or if this node is leaving the job.
   const bool enabled_;
   std::vector<uint64_t> needed_;  // by partition: the first version with this node's last change
   std::vector<uint64_t> sent_;    // by partition: the last version that was sent to the backup
+  // The partitions that wait to be sent to the backup.
   std::set<uint32_t> queue_;
   std::deque<Round> rounds_;
   uint64_t last_reserved_ = 0;
   uint64_t last_complete_ = 0;
   bool has_unsent_changes_ = false;
-  std::set<uint32_t> arrived_;  // since the last round
+  std::set<uint32_t> arrived_;  // partitions that have come to this node since the last round
   size_t bytes_of_last_round_ = 0;
 };
 

@@ -1,6 +1,6 @@
-// What one node has of the partitions of a rotated table, whose partitions move as a whole to the
-// node that needs them. It outlives changes of the membership, and rotation.h explains the protocol
-// that changes it.
+// One node's state of a *rotated* table, whose partitions (groups of rows) move as a whole to the
+// node that needs them. It outlives changes of the membership (the set of nodes), and rotation.h
+// explains the protocol that changes it.
 #pragma once
 
 #include <memory>
@@ -17,10 +17,12 @@ using PartitionBuffer = std::shared_ptr<Arena<float>>;
 struct RotatedPartition {
   bool owned = false;
   bool was_owned = false;  // when the membership last changed
-  // Counts the snapshots of the partition, which its owner takes to move it or to back it up. This
-  // is the last one if the partition is owned, and otherwise that of `retained`.
+  // Counts the snapshots of the partition, which its owner takes to move it or to back it up. If
+  // this node owns the partition, this is the number of the latest snapshot. Otherwise it is the
+  // number of the one in `retained`.
   uint64_t version = 0;
-  // The latest version that is known to be on two nodes of adjacent rank.
+  // The latest version that is known to be on two nodes that are neighbours in the membership, as
+  // an owner and its backup are.
   uint64_t safe_version = 0;
 
   // What workers change: the partition itself, or what is left of it here after it has moved away
@@ -29,9 +31,9 @@ struct RotatedPartition {
   PartitionBuffer working;
   PartitionBuffer base;
 
-  // The newest snapshot that this node has seen, because it has sent the partition away or is its
-  // backup. A node may also stand in as the backup of the initial values, for which it needs no
-  // buffer.
+  // `retains` says that this node keeps a snapshot, because it has sent the partition away or is
+  // its backup. `retained` is the newest that it has seen. It is null for the initial values, which
+  // need no buffer.
   bool retains = false;
   PartitionBuffer retained;
   uint64_t given_to = 0;  // without backups: the identity of the node that it was sent to

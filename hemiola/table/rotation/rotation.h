@@ -1,4 +1,5 @@
-// The protocol of a rotated table, whose few large partitions move to the node that needs them.
+// The protocol of a rotated parameter table, whose few large partitions (groups of rows) move to
+// the node that needs them.
 //
 // Under rotation (DSGD, NOMAD) the job's scheduler gives the training data that update a partition
 // to one node at a time, so the partition can travel to the updates and no update needs to travel.
@@ -6,10 +7,10 @@
 // it knows. The owner answers at once: with the partition itself, or with a copy for a worker that
 // only reads.
 //
-// If a partition leaves while workers still write to it, they continue on what is left behind. The
-// difference to the values that left, the *residue*, is added when the node has fetched the
-// partition again, and only then do other nodes learn that these steps have ended. So nobody waits
-// for another node's step.
+// If a partition leaves while workers still write to it, they continue on a local copy. Their
+// further changes are the *residue*. The node fetches the partition again and adds the residue to
+// it, and only then do other nodes learn that these workers' steps have ended. So nobody waits for
+// another node's step.
 //
 // With backups, a node that gives a partition away retains its copy. At each commit, which makes
 // the updates so far durable (safe_points.h), a node sends the partitions that it has changed to
@@ -63,7 +64,7 @@ class Rotation final : public TableService {
   void add_bookkeeping(TableStateMachine::Bookkeeping& sum) const override;
 
  private:
-  // What this node has learnt about a partition since the membership last changed.
+  // What this node has learnt about a partition since the set of nodes last changed.
   struct Whereabouts {
     NodeId owner;  // the last one that is known here
     uint64_t owner_version = 0;
@@ -86,7 +87,7 @@ class Rotation final : public TableService {
   std::map<uint32_t, Held>& held_by(WorkerId worker) { return held_[worker.value % held_.size()]; }
   void recover(uint32_t number, std::span<const RotatedRecord> by_node, bool some_are_lost,
                LostRows& lost_rows);
-  void reload(uint32_t number, LostRows& lost_rows);
+  void reload(uint32_t number, LostRows& lost_rows);  // from a checkpoint or initial values
 
   void request(uint32_t number, WorkerId reader);
   void on_request(const PartitionRequest& request);
@@ -100,9 +101,10 @@ class Rotation final : public TableService {
 
   Context& context_;
   NodeTable& table_;
-  Intents intents_;
+  Intents intents_;  // which partitions the workers have announced they will use, and when
   RotatedBackups backups_;
-  std::vector<std::vector<RotatedRecord>> records_;  // the inventories, by partition and node
+  // By partition and node: the copies that the nodes reported when the set of nodes last changed.
+  std::vector<std::vector<RotatedRecord>> records_;
   bool started_ = false;
   std::vector<Whereabouts> whereabouts_;              // by partition
   std::vector<std::map<uint32_t, Held>> held_;        // by local worker
@@ -112,9 +114,10 @@ class Rotation final : public TableService {
   std::deque<Commit> commits_;  // waiting for residues to be added
   // Partitions that a leaving node gives to this one, or that this one has given while leaving.
   std::set<uint32_t> in_transit_;
-  uint64_t first_round_ = 0;  // of backups in this generation
+  uint64_t first_round_ = 0;  // the first round of backups since the set of nodes changed
+  // The partition and the start of the request whose round trip is being measured.
   std::optional<std::pair<uint32_t, Instant>> timed_request_;
-  PartitionBuffer spare_;
+  PartitionBuffer spare_;  // an unused buffer, kept to save an allocation
 };
 
 }  // namespace hemiola::table

@@ -20,7 +20,8 @@
 
 namespace hemiola {
 
-// What a sampler needs to know about the rows. The worker's Client implements it.
+// What a sampler needs to know about the rows. The worker's Client of the distributed tables
+// implements it.
 class SampledRows {
  public:
   virtual ~SampledRows() = default;
@@ -41,8 +42,8 @@ struct Announcement {
   uint32_t left = 0;      // still to be drawn
   std::vector<Key> keys;  // chosen ahead; empty if the rule chooses in draw()
   size_t next = 0;        // the first of `keys` that draw() has not looked at
-  size_t postponed = 0;   // keys[0 .. postponed) were looked at and put off
-  size_t used = 0;        // postponed keys that were drawn
+  size_t postponed = 0;   // keys[0 .. postponed) were put off, as their rows were not here
+  size_t used = 0;        // how many of the postponed keys have been drawn since
 };
 
 class Sampler {

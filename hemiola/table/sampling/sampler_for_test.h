@@ -1,4 +1,5 @@
-// Helpers for the tests of samplers: a fake table, some distributions of keys, and Pearson's
+// Helpers for the tests of samplers, which draw the keys of random rows of a parameter table, for
+// example as negative samples. Here are a fake table, some distributions of keys, and Pearson's
 // chi-square test of whether drawn keys follow a distribution.
 #pragma once
 
@@ -40,7 +41,7 @@ class RowsForTest final : public SampledRows {
     Clock first, last;
   };
   std::vector<Intent> intents;
-  mutable uint64_t looked_at = 0;
+  mutable uint64_t looked_at = 0;  // how many keys here() was asked about
   bool all = false;  // the answer of all_here(): every row is permanently on this node
 
  private:
@@ -61,7 +62,7 @@ inline SamplerSpec zipf_keys(uint32_t count, double power) {
   return {"zipf", TableId{0}, Key{0}, count, weights};
 }
 
-// Word counts of a text (power 1) to the 0.75, as for negative samples.
+// Zipf-distributed word counts raised to the power 0.75, as word2vec uses for negative samples.
 inline SamplerSpec unigram_keys(uint32_t count) { return zipf_keys(count, 0.75); }
 
 // How many standard deviations a chi-square sum is from its mean, by Wilson and Hilferty's cube
@@ -72,7 +73,8 @@ inline double deviation(double chi_square, double degrees) {
 }
 
 // The same for observed `counts` per cell, whose expected proportions are `shares`. Infinite if a
-// cell of which nothing is expected has a count. Each count stands for `weight` counts.
+// cell of which nothing is expected has a count. The chi-square sum is divided by `weight`, for
+// samplers that use each draw that many times.
 inline double misfit(const std::vector<double>& counts, const std::vector<double>& shares,
                      double weight = 1) {
   double total = 0, mass = 0, sum = 0;
@@ -89,7 +91,8 @@ inline double misfit(const std::vector<double>& counts, const std::vector<double
   return deviation(sum / weight, cells - 1);
 }
 
-// Chance alone exceeds this once in 16,000 tests; the seeds are fixed.
+// The limit on a misfit, in standard deviations. By chance alone, one test in 16,000 would be this
+// far from the mean; the seeds are fixed.
 inline constexpr double kFar = 4;
 
 // Draws n keys. It reserves `announced` future draws at a time with Sampler::prepare(), and takes

@@ -1,12 +1,14 @@
-// The sampling rule "local" (options/sampling.h): draws keys from the distribution restricted to
-// the rows that are *here*, that is, usable on this node without waiting.
+// The sampling rule "local" (options/sampling.h): draws random keys of a table's rows, for example
+// as negative samples. It restricts the distribution to the rows that are *here*, that is, usable
+// on this node without waiting.
 //
 // Usually it uses rejection sampling: it draws until it finds a row that is here, which is exact.
 // When that takes more than about kTries draws for a key, it builds an index: an alias table over
 // the keys that are here. A draw from the index is rejected if its row has left; rows that came
 // later are missing until the next index. The index is rebuilt when too many draws are rejected,
-// and also after half as many draws as the distribution has keys, which costs a few nanoseconds per
-// draw. When no row is here, it draws from the whole distribution.
+// and also after half as many draws as the distribution has keys. Spread over those draws,
+// rebuilding costs a few nanoseconds each. When no row is here, it draws from the whole
+// distribution.
 #pragma once
 
 #include <array>
@@ -20,6 +22,7 @@ class LocalSampler final : public Sampler {
  public:
   LocalSampler(TableId table, const Distribution& distribution, uint64_t seed, SampledRows& rows);
 
+  // An Announcement is a worker's advance request for some draws. This rule needs no preparation.
   void prepare(Announcement&, Clock, Clock) override {}
   void draw(Announcement& announcement, std::span<Key> keys) override;
 
@@ -41,9 +44,11 @@ class LocalSampler final : public Sampler {
     bool below_one_in(uint64_t n) const;
   };
 
+  // One method for each Way. They write to the beginning of `keys`, and return how many they wrote.
   size_t draw_rejecting(std::span<Key> keys);
   size_t draw_from_index(std::span<Key> keys);
   size_t draw_anyway(std::span<Key> keys);
+  // Copies to `keys` those of the first `tried` candidates_ that are here.
   size_t keep_those_here(size_t tried, std::span<Key> keys);
   void build_index();
 

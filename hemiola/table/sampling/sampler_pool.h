@@ -20,14 +20,16 @@ class PoolSampler final : public Sampler {
   void draw(Announcement& announcement, std::span<Key> keys) override;
 
  private:
+  // Fills `keys` with the next keys of the sequence.
   void take(std::span<Key> keys);
+  // Begins the next use of the group, or draws a new group after the last use.
   void begin_order();
 
-  const uint32_t reuse_;
+  const uint32_t reuse_;  // U
   const TableId table_;
   const Distribution& distribution_;
   SampledRows& rows_;
-  const bool all_here_;
+  const bool all_here_;  // every row of the table is on this node
   Random random_;
   std::vector<Key> group_;  // in the present order
   size_t at_;               // the next of the group

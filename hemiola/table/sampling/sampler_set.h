@@ -17,13 +17,13 @@ namespace hemiola {
 
 class SamplerSet {
  public:
-  // `sampling` and `rows` must outlive this. Draws depend only on the sampling's seed, the worker,
-  // the sampler's index, the calls and (if the rule asks) which rows are on this node.
+  // `sampling` and `rows` must outlive this. Draws depend only on the seed in `sampling`, the
+  // worker, the sampler's index and the sequence of calls. Under some sampling rules they also
+  // depend on which rows are on this node, which `rows` tells.
   SamplerSet(const Sampling& sampling, WorkerId worker, SampledRows& rows);
 
-  // Reseeds the samplers for a pass over the data. Under rules that do not ask which rows are on
-  // this node, the draws then depend on nothing earlier, so a run that resumes at a pass repeats
-  // them.
+  // Reseeds the samplers for a pass over the data. Unless the rule depends on which rows are on
+  // this node, a run that resumes at this pass then repeats the same draws.
   void begin_pass(uint32_t pass);
 
   // Announces n draws for clocks in [first, last); returns a ticket. Throws Error if there is

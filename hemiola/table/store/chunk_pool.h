@@ -1,8 +1,8 @@
 // Memory for the rows or the indexes of one table, in chunks of equal size that never move.
 //
-// Workers keep pointers to rows, so a partition grows by adding chunks. Rows are accessed at
-// random, which is much faster on huge pages. The chunks are therefore cut from large mappings,
-// and a freed chunk returns its pages to the system.
+// Workers keep pointers to rows, so storage grows by adding chunks instead of reallocating. Rows
+// are accessed at random, which is much faster on huge pages. The chunks are therefore cut from
+// large mappings, and a freed chunk returns its pages to the system.
 #pragma once
 
 #include <vector>
@@ -21,8 +21,8 @@ class ChunkPool {
 
  private:
   const size_t bytes_;
-  std::vector<Arena<std::byte>> slabs_;
-  size_t used_in_last_slab_ = 0;  // bytes
+  std::vector<Arena<std::byte>> slabs_;  // the large mappings
+  size_t used_in_last_slab_ = 0;         // bytes
   size_t chunks_in_use_ = 0;
   std::vector<void*> free_;
 };

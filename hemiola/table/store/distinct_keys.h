@@ -1,5 +1,5 @@
-// Removes the repetitions from a list of keys. In a batch of skewed data most keys repeat, so this
-// saves most of the look-ups and most of the traffic.
+// Removes the repetitions from a list of keys (row ids). In a batch of skewed data most keys
+// repeat, so this saves most of the look-ups and most of the traffic.
 #pragma once
 
 #include <cstdint>
@@ -22,14 +22,14 @@ class DistinctKeys {
 
  private:
   struct Result {
-    std::vector<Key> keys;  // from position 1
+    std::vector<Key> keys;  // element 0 is unused, so that 0 can mark a free cell
     uint32_t count = 0;
     std::vector<uint32_t> places;
   };
 
   void compute(std::span<const Key> all, Result& result);
 
-  RecentLists<Result> recent_;
+  RecentLists<Result> recent_;  // the results for the last few lists
   std::span<const Key> keys_;
   std::span<const uint32_t> places_;
   std::vector<uint32_t> cells_;  // a hash table of positions in Result::keys; 0: free

@@ -1,8 +1,9 @@
-// A hash table from keys to 32-bit numbers, for caches and directories.
+// A hash table from the keys of parameter rows to 32-bit numbers, such as a row's position in a
+// cache.
 //
-// Tables look up thousands of keys at a time, and nearly every look-up misses the processor's
-// cache. The standard containers cannot overlap these misses. This table uses linear probing in one
-// array, so a loop can prefetch() the keys that it will need soon.
+// The parameter server looks up thousands of keys at a time, and nearly every look-up misses the
+// processor's cache. The standard containers cannot overlap these misses. This table uses linear
+// probing in one array, so a loop can prefetch() the keys that it will need soon.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +20,7 @@ class KeyIndex {
   size_t size() const { return size_; }
 
   [[gnu::always_inline]] void prefetch(Key key) const { __builtin_prefetch(&cells_[home_of(key)]); }
-  uint32_t find(Key key) const { return cells_[position_of(key)].value; }
+  uint32_t find(Key key) const { return cells_[position_of(key)].value; }  // or kAbsent
 
   // The value of a key, which gets `initial` if it is new. The reference is valid until the next
   // insertion or removal. REQUIRES: no value is ever kAbsent.

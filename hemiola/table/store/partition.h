@@ -18,7 +18,7 @@
 
 namespace hemiola::table {
 
-// A row on its owner. The pointers are valid until the membership changes, or rows expire.
+// A row on its owner. The pointers are valid until the set of nodes changes, or rows expire.
 struct OwnedRow {
   // Bits of `flags`. Only the event loop writes them.
   static constexpr uint8_t kChanged = 1;      // it is listed in CopyState::changed
@@ -37,8 +37,8 @@ struct OwnedRow {
   }
 };
 
-// For each node, by TableSet::identity(), the number of its last push that has been applied to a
-// copy of a partition.
+// For each node, by TableSet::identity(), the number of its last push (batch of updates) that has
+// been applied to a copy of a partition.
 using Watermarks = std::map<uint64_t, uint64_t>;
 
 // What recovery needs to know about a copy of a partition (recovery/replicator.h).
@@ -123,6 +123,7 @@ class Partition {
   // An entry of the index has 8 bits of the hash above 1 + the slot. 0 is a free entry.
   static constexpr uint32_t kSlotMask = (1U << 24) - 1;
   static uint32_t tag_of(uint64_t hash) { return static_cast<uint32_t>(hash >> 16) & ~kSlotMask; }
+  // The index uses linear probing, which starts at home_of() and continues with after().
   size_t home_of(uint64_t hash) const { return (hash & UINT32_MAX) * index_.size() >> 32; }
   size_t after(size_t at) const { return at + 1 == index_.size() ? 0 : at + 1; }
   size_t rows_in_chunk(size_t chunk) const;
@@ -142,6 +143,7 @@ class Partition {
   std::vector<std::unique_ptr<std::atomic<uint8_t>[]>> flags_;  // by chunk
   bool owned_ = false;
   bool has_flags_ = false;
+  // False if the rows lie in an array of the whole table, and not in chunks from a ChunkPool.
   bool in_pool_ = true;
 };
 

@@ -1,4 +1,5 @@
-// A view of the rows that one partition had at some moment, for writing them to a file.
+// A view of the rows that one partition (a group of a parameter table's rows) had at some moment,
+// for writing them to a file.
 #pragma once
 
 #include <cstring>
@@ -11,16 +12,16 @@
 
 namespace hemiola {
 
-// It stays valid until the membership changes or rows expire. Its values are constant while no
+// It stays valid until the set of nodes changes or rows expire. Its values are constant while no
 // worker trains.
 struct PartitionView {
-  uint32_t number = 0;  // as in store/partitioning.h, or as in rotation/rotation.h
+  uint32_t number = 0;  // of the partition (store/partitioning.h, or rotation/rotation.h)
   uint32_t rows = 0;
   uint32_t row_length = 0;
 
-  std::vector<float*> chunks;  // the first row of each
-  table::ChunkLayout layout;
-  size_t stride = 0;  // floats from one row of a chunk to the next
+  std::vector<float*> chunks;  // the rows lie in chunks of memory; the first row of each
+  table::ChunkLayout layout;   // maps a row's index to its chunk
+  size_t stride = 0;           // floats from one row of a chunk to the next
   // Row i has the key first_key + i * key_step. With key_step 0, each row is preceded by its key.
   uint64_t first_key = 0;
   uint64_t key_step = 0;

@@ -1,10 +1,10 @@
 // How the rows of a table are divided into partitions, which are the unit of ownership, backup and
 // checkpoint.
 //
-// Nothing is stored for each key of a table: the partition follows from the key, and each node has
-// a list of the partitions' owners. A sparse table, in which every 64-bit number is a key, hashes
-// its keys. A dense table assigns them round-robin, which spreads the low keys, often the most used
-// ones, over all nodes.
+// No table of locations is kept for the keys (row ids): the partition follows from the key, and
+// each node has a list of the partitions' owners. A sparse table, in which every 64-bit number is a
+// key, hashes its keys. A dense table, whose keys are 0 to n - 1, assigns them round-robin, which
+// spreads the low keys, often the most used ones, over all nodes.
 #pragma once
 
 #include <algorithm>

@@ -1,6 +1,7 @@
 // Looks up the rows that this node owns by their keys, on behalf of one worker or one other node. A
-// push usually follows a pull of the same keys, so it reuses the result of that look-up. Rows move
-// in memory only when some expire, so until then the result is still valid.
+// push (update) usually follows a pull (read) of the same keys, so find_or_create() reuses the
+// result of the pull's find(). Rows move in memory only when some expire, so until then the result
+// is still valid.
 #pragma once
 
 #include <utility>
@@ -10,8 +11,9 @@
 
 namespace hemiola::table {
 
-// The methods behave like RowStore::find() and RowStore::create_missing(). A result is valid until
-// the next call.
+// find() returns null values for rows that do not exist or that this node does not own.
+// find_or_create() also creates missing rows, like RowStore::create_missing(). A result is valid
+// until the next call.
 class RowFinder {
  public:
   explicit RowFinder(RowStore& store) : store_(&store) {}

@@ -46,7 +46,7 @@ class RowFormat {
   bool adds() const { return adds_; }
   bool is_valid(Key key) const { return spec_.sparse() || key.value < spec_.rows; }
 
-  // What Client::push() takes.
+  // The kind and the length of the updates that workers pass to Client::push().
   UpdateKind pushed_kind() const { return adds() ? UpdateKind::delta : UpdateKind::gradient; }
   uint32_t pushed_length() const { return adds() ? length() : values(); }
   bool accepts(UpdateKind kind) const {
@@ -56,14 +56,16 @@ class RowFormat {
 
   // A RowForm is the encoding of a row in messages. This one is uncompressed.
   const RowForm& float_form() const { return floats_; }
-  // The holder of a lease will replace the optimizer's state, so it gets that without rounding.
+  // The encoding of a row that is sent to another node's cache. The holder of a lease will replace
+  // the optimizer's state, so it gets that without rounding.
   const RowForm& form_of_copy(bool leased) const { return leased && !adds() ? floats_ : read_; }
   const RowForm& form_of(UpdateKind kind) const {
     if (kind == UpdateKind::gradient) return gradient_;
     return kind == UpdateKind::coded_delta ? coded_ : floats_;
   }
 
-  // Keys of dense tables take 4 bytes in messages.
+  // The size of a key in messages. A sparse table has arbitrary 64-bit keys, and a dense one row
+  // numbers.
   size_t key_bytes() const { return spec_.sparse() ? 8 : 4; }
   std::byte* put_key(Key key, std::byte* to) const {
     spec_.sparse() ? std::memcpy(to, &key.value, 8) : std::memcpy(to, &key.value, 4);

@@ -1,4 +1,5 @@
-// The partitions of one table that are on this node, and the look-up of the rows that it owns.
+// The partitions (groups of rows) of one parameter table that are on this node, and the look-up of
+// their rows. The node *owns* a partition if it has the primary copy, and not just a backup.
 //
 // Workers and the event loop use owned rows directly and in parallel. A reader-writer lock protects
 // the partitions' structure. It is taken once for a whole list of keys, and exclusively only to

@@ -1,9 +1,10 @@
 // How the training data are divided into blocks, the units of work that the scheduler assigns.
 //
-// Workers differ in speed and may fail, so none of them has a fixed share of the data. The program
-// instead describes its data as a list of blocks. In each pass over the data, the scheduler assigns
-// every block to a worker that is free, and assigns it again if that worker fails. The engine never
-// sees the data: it knows a block only by its index in the plan and by its number of examples.
+// Workers differ in speed and may fail, so none of them has a fixed share of the data. The user's
+// training code (the *program*) instead describes its data as a list of blocks. In each pass over
+// the data, the scheduler assigns every block to a worker that is free, and assigns it again if
+// that worker fails. The engine never sees the data: it knows a block only by its index in the plan
+// and by its number of examples.
 //
 //   BlockPlan plan;
 //   for (const Shard& shard : shards) plan.blocks.push_back({.examples = shard.size});
@@ -24,8 +25,8 @@ namespace hemiola {
 // and no two blocks have the same pair, or no block has a group.
 //
 // If parameters move between nodes (the scheme "rotate"), make the larger dimension the row groups,
-// because it is the column groups that move. If the groups are partitions of tables
-// (RowPartitions), a group's number is that of its partition.
+// because it is the column groups that move. If each group corresponds to a partition, a set of a
+// table's rows that moves as a whole (RowPartitions), a group's number is that of its partition.
 struct BlockSpec {
   static constexpr uint32_t kNoGroup = UINT32_MAX;
 
@@ -41,8 +42,8 @@ struct BlockPlan {
   // that decays from block to block. Otherwise each pass shuffles them.
   bool in_order = false;
 
-  // If true, a worker is assigned each block one block early, so that Work::next is known and the
-  // program can prefetch its rows.
+  // If true, a worker is assigned each block one block early, so that the program knows its next
+  // block (Work::next) and can prefetch that block's rows.
   bool looks_ahead = false;
 
   // The engine sets `stays` and `homes`; a program need not.

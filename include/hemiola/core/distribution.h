@@ -1,4 +1,4 @@
-// Draws the keys of a table at random, each with a given weight.
+// Draws the keys (row numbers) of a parameter table at random, each with a given weight.
 //
 // Training with negative samples draws millions of keys per second from a skewed distribution, so a
 // binary search in cumulative weights is too slow. The alias method (Walker 1977, Vose 1991) needs

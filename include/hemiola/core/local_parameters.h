@@ -1,9 +1,9 @@
 // An implementation of Parameters that keeps all rows in the memory of this process.
 //
-// Training code is written against Parameters (core/parameters.h). Sometimes it has to run without
-// distributed tables: on a replica of the model that is averaged later, in a test, or in a
-// benchmark. These classes provide the same interface on plain arrays, so no call ever waits for
-// another node.
+// Training code reaches the rows of its model through the interface Parameters (core/parameters.h).
+// Sometimes it has to run without distributed tables: on a replica of the model that is averaged
+// later, in a test, or in a benchmark. These classes provide the same interface on plain arrays, so
+// no call ever waits for another node.
 //
 //   LocalTables tables(specs, /*latched=*/false);
 //   LocalParameters params(tables);  // one for each thread
@@ -32,6 +32,7 @@ class LocalTables {
   LocalTables(std::span<const TableSpec> specs, std::span<const Parameters::Direct> rows);
 
   size_t size() const { return tables_.size(); }
+  // The address of the table's first row, and the distance between rows.
   Parameters::Direct all(TableId table) const;
   std::span<float> row(TableId table, Key key) const;
   Latches& latches(TableId table) const { return *tables_[table.value].latches; }
@@ -41,7 +42,7 @@ class LocalTables {
   struct Table {
     TableSpec spec;
     Parameters::Direct rows;
-    Arena<float> own;
+    Arena<float> own;  // the memory of the rows; empty if it is the caller's
     std::unique_ptr<Latches> latches;
   };
   std::vector<Table> tables_;
@@ -90,7 +91,9 @@ class LocalParameters : public Parameters {
   LocalTables& tables_;
   bool by_pointer_;
   std::vector<Distribution> samplers_;
-  std::deque<SampleRequest> requests_;  // requests_[i] has ticket first_ticket_ + i
+  // prepare_sample() identifies each request by a ticket; that of requests_[i] is first_ticket_ +
+  // i.
+  std::deque<SampleRequest> requests_;
   uint32_t first_ticket_ = 0;
   Random random_{1};
   size_t steps_ = 0;

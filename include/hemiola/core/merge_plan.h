@@ -24,7 +24,7 @@ struct MergePlan {
     // The mean of the changes, weighted by the number of examples that each node has processed.
     mean,
     // The sum of the changes, scaled down for each row by a curvature that is estimated from
-    // AdaGrad's sums. The columns for the optimiser's state in every table must hold these sums.
+    // AdaGrad's sums. In every table, the optimiser's state in a row must consist of these sums.
     adagrad,
     // The sum of the changes, with its Euclidean norm clipped for each row. This suits embeddings
     // with a norm of 2 to 4 that are trained by plain SGD.

@@ -1,5 +1,5 @@
-// A named measure of a model's quality, as it appears in events, in metrics.jsonl and in the
-// summary.
+// A named measure of a model's quality, as it appears in the events that a run emits and in its
+// files metrics.jsonl and summary.json.
 #pragma once
 
 #include <string>

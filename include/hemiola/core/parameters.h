@@ -1,4 +1,5 @@
-// Zero-copy access to the rows of the shared tables, for one worker while it trains.
+// Zero-copy access to the rows of the shared tables (parameter matrices), for one worker while it
+// trains.
 //
 // Copying rows out of a parameter server and updates back into it can cost more than the
 // arithmetic of a sparse model. So a worker gets pointers to the rows and updates them in place,

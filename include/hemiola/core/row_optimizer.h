@@ -1,4 +1,5 @@
-// The rule by which a table turns a pushed gradient into a change of a row.
+// The rule by which a parameter table turns a gradient that a worker has pushed (sent to it) into a
+// change of a row.
 //
 // Optimizers such as AdaGrad keep state for every parameter. If each worker applied them, that
 // state would have to be merged between nodes, which most optimizers do not allow. A table

@@ -38,7 +38,8 @@ using Key = Id<struct KeyTag, uint64_t>;                // the id of a row in a 
 using Generation = Id<struct GenerationTag, uint32_t>;  // the version of the set of nodes
 
 // A worker's logical clock, which advances with its steps. Staleness bounds are measured in it.
-// kClockNever means that the worker waits at a barrier, so that no other worker has to wait for it.
+// A worker that waits at a barrier reports kClockNever, so that the staleness bound makes nobody
+// wait for it.
 using Clock = Id<struct ClockTag, int32_t>;
 inline constexpr Clock kClockNever{std::numeric_limits<int32_t>::max()};
 

@@ -1,5 +1,5 @@
 // What a worker is asked to do: process a block of the training data, or take part in a round of
-// maintenance on the tables.
+// maintenance on the tables, the shared matrices of parameters.
 //
 // The training data are divided into numbered blocks (core/block_plan.h). In each epoch the
 // scheduler assigns the blocks to the workers as they become free, so a fast worker processes more
@@ -30,9 +30,9 @@ struct Work {
   std::optional<uint32_t> last_known = {};
 };
 
-// The argument of a hook (Run::hook()): one worker's part of a round of maintenance on the tables,
-// which runs while nobody trains. For example, a topic model recounts its totals after a failure
-// has left a block half done.
+// The argument of a hook, a function that the user registers with Run::hook(). It describes one
+// worker's part of a round of maintenance on the tables, which runs while nobody trains. For
+// example, a topic model recounts its totals after a failure has left a block half done.
 //
 // All workers do their parts of a round, and in the next round each of them sees what the others
 // did. After a failure a hook may run again from its first round, so it must be safe to repeat.

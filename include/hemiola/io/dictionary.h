@@ -28,8 +28,8 @@ class Dictionary {
   // Throws Error if there are 2^32 - 1 names already.
   uint32_t add(std::string_view name);
 
-  // Adds all names of `other` in order, and sets numbers[id] to the id here of its name `id`. For
-  // large dictionaries this is faster than add(), because it prefetches.
+  // Adds all names of `other` in order, and sets numbers[i] to this dictionary's id for
+  // other.name(i). For large dictionaries this is faster than add(), because it prefetches.
   void add_all(const Dictionary& other, std::vector<uint32_t>& numbers);
 
   // Returns kNone if there is no such name.
@@ -59,6 +59,7 @@ class Dictionary {
     uint32_t tag = 0;
   };
 
+  // The index of the slot that has this name, or of the free slot where it belongs.
   size_t place_of(std::string_view name, uint64_t hash) const;
   uint32_t add(std::string_view name, uint64_t hash);
   void grow();

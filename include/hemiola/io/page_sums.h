@@ -18,6 +18,7 @@ class PageSums {
   explicit PageSums(std::vector<uint32_t> sums) : sums_(std::move(sums)), fits_(sums_.size()) {}
 
   static size_t pages(size_t bytes) { return (bytes + kPage - 1) / kPage; }
+  // The checksum of page number `page` of `bytes`.
   static uint32_t of_page(std::span<const std::byte> bytes, size_t page);
 
   // Whether the pages that contain the bytes [begin, end) match their checksums. An intact page is

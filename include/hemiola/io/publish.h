@@ -18,8 +18,9 @@ namespace hemiola {
 
 class Publisher {
  public:
-  // All methods throw Error if the disk fails. After an error, or without commit(), the new file is
-  // removed and any existing file is left unchanged.
+  // `store` is the file system, which tests replace. All methods throw Error if the disk fails.
+  // After an error, or without commit(), the new file is removed and any existing file is left
+  // unchanged.
   explicit Publisher(std::string path, const FileStore& store = disk());
   ~Publisher();
   Publisher(const Publisher&) = delete;

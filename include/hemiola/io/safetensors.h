@@ -37,7 +37,7 @@ using TextPairs = std::map<std::string, std::string>;
 // atomically on commit(), and not at all without it. All methods throw Error if the disk fails.
 class SafetensorsWriter {
  public:
-  // REQUIRES: all names differ, and none is "__metadata__".
+  // REQUIRES: all names differ, and none is "__metadata__". `store` performs the file operations.
   SafetensorsWriter(std::string path, const std::vector<TensorInfo>& tensors,
                     const TextPairs& metadata = {}, const FileStore& store = disk());
 
@@ -58,6 +58,7 @@ class SafetensorsWriter {
  private:
   void drain();  // writes the buffer to the file
 
+  // Writes under a temporary name, and renames the file when it is complete.
   Publisher file_;
   std::vector<std::byte> buffer_;
   uint64_t expected_ = 0;  // size of the whole file
@@ -84,7 +85,7 @@ class SafetensorsFile {
 
   // nullptr if there is none.
   const TensorInfo* find(std::string_view name) const;
-  // Throws Error if it is missing, or has another type or number of dimensions.
+  // Throws Error if it is missing, or has a different type or number of dimensions.
   const TensorInfo& tensor(std::string_view name, DType dtype, size_t dimensions) const;
   // Returns the tensor's bytes, which may be unaligned. REQUIRES: `tensor` is from this file.
   std::span<const std::byte> data(const TensorInfo& tensor) const;

@@ -2,8 +2,9 @@
 //
 // Such a folder can contain a symbolic link that leads to the user's own files, a named pipe that
 // blocks its reader forever, or a device that never ends. The functions here accept only regular
-// files and real folders. They examine the last part of a path, because the parts before it are
-// either the user's choice or have been checked by the caller. SECURITY.md has the threat model.
+// files and real folders. They examine only the last component of a path, because those before it
+// are either the user's choice or have been checked by the caller. SECURITY.md has the threat
+// model.
 #pragma once
 
 #include <string>
@@ -14,7 +15,8 @@ bool is_link(const std::string& path);
 // False for a symbolic link, even if it leads to a regular file.
 bool is_regular_file(const std::string& path);
 
-// Throws Error if `path` is a symbolic link, a pipe, a socket or a device. It may be missing.
+// Throws Error if `path` is a symbolic link, a pipe, a socket or a device. A missing file is
+// accepted.
 void refuse_special_file(const std::string& path);
 // Like refuse_special_file(), for `path` and everything below it.
 void refuse_special_files_below(const std::string& path);

@@ -1,7 +1,7 @@
 // Vectorised random numbers for initial values, generated data and dropout.
 //
-// Every node must be able to compute any row without communication, so the generator is
-// counter-based: a value depends only on a seed and its index (fill_kernels.h).
+// Every node must be able to compute any row of initial parameters without communication, so the
+// generator is counter-based: a value depends only on a seed and its index (fill_kernels.h).
 //
 //   fill().normal(row, length, seed_of_row, 0.0f, 0.1f);  // mean 0, standard deviation 0.1
 #pragma once

@@ -1,14 +1,15 @@
 // The random number kernels of one instruction set; fill.h selects them. This header must not
-// contain inline functions (see vec_kernels.h).
+// contain inline functions, because files that are compiled for different instruction sets include
+// it (see vec_kernels.h).
 #pragma once
 
 #include <cstddef>
 
 namespace hemiola {
 
-// `place` is the seed of a row. Value i has 24 random bits, depends only on `place`, i and the
-// parameters of the distribution, and is bitwise equal on every machine. Rows with different seeds
-// are independent.
+// Each kernel works on a row of n floats, and `place` is the seed of that row. Value i has 24
+// random bits, depends only on `place`, i and the parameters of the distribution, and is bitwise
+// equal on every machine. Rows with different seeds are independent.
 struct FillKernels {
   static const FillKernels plain, baseline, avx2, avx512;  // kernels/vec.h
 

@@ -11,8 +11,8 @@
 namespace hemiola {
 namespace {
 
-template <size_t W>
 // The integer register with as many lanes as Floats<W>.
+template <size_t W>
 using Ints = typename Pack<W>::Bits;
 
 template <size_t W>
@@ -26,7 +26,7 @@ HEMIOLA_INLINE void store(float* to, Floats<W> value) {
 }
 
 template <size_t W>
-HEMIOLA_INLINE Floats<W> all(float x) {
+HEMIOLA_INLINE Floats<W> all(float x) {  // x in every lane
   return Floats<W>{} + x;
 }
 
@@ -51,7 +51,7 @@ HEMIOLA_INLINE float largest_of(Floats<W> v) {
   }
 }
 
-// 1 / sqrt(x), x > 0, to 11 or 14 bits, or better.
+// 1 / sqrt(x), x > 0, accurate to at least 11 bits (14 with AVX-512's widest registers).
 template <size_t W>
 HEMIOLA_INLINE Floats<W> rough_inverse_root(Floats<W> x) {
 #if defined(__AVX512F__)

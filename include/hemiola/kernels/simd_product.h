@@ -1,10 +1,10 @@
 // Matrix multiplication for kernels that are compiled once per instruction set (vec_pack.h).
 //
-// A BLAS needs contiguous matrices, but the rows of a table are scattered in memory. This follows
-// Goto, van de Geijn: Anatomy of High-Performance Matrix Multiplication (2008). The right factor is
-// first packed into panels (Packed::pack_rows or pack_columns). Packed::multiply then accumulates
-// tiles of the result in registers, and reads the left factor in place. kWidth is the number of
-// floats in a register.
+// A BLAS needs contiguous matrices, but the rows of a parameter table are scattered in memory
+// (RowPlaces gives the address of each). This follows Goto, van de Geijn: Anatomy of
+// High-Performance Matrix Multiplication (2008). The right factor is first packed into panels
+// (Packed::pack_rows or pack_columns). Packed::multiply then accumulates tiles of the result in
+// registers, and reads the left factor in place. kWidth is the number of floats in a register.
 #pragma once
 
 #include <utility>
@@ -113,6 +113,7 @@ struct Packed {
   }
 
   // Packs the k x n matrix `rows`, a few rows at a time so that memory is read sequentially.
+  // sweep() with a CopyPart is a vectorised copy.
   static void pack_rows(const RowPlaces& rows, size_t k, size_t n, float* packed) {
     constexpr size_t kRows = 4;
     const size_t whole = n / kPanel * kPanel;

@@ -9,9 +9,10 @@
 
 namespace hemiola {
 
-// For all kernels: n may be 0, pointers need no alignment, and ranges do not overlap unless allowed
-// below. Other threads may read or change the same floats meanwhile: a kernel reads and writes each
-// float once, and the last writer wins. No kernel calls other code, blocks or throws.
+// For all kernels: n may be 0, pointers need no alignment, and ranges do not overlap unless a
+// kernel's comment allows it. Other threads may read or change the same floats meanwhile: a kernel
+// reads and writes each float once, and the last writer wins. No kernel calls other code, blocks or
+// throws.
 struct VecKernels {
   static const VecKernels plain, baseline, avx2, avx512;  // kernels/vec.h
 

@@ -51,8 +51,9 @@ using Floats = typename Pack<W>::Value;
   asm("" : HEMIOLA_VECTOR_REGISTER(name))
 #define HEMIOLA_STORE(W, to, value) *reinterpret_cast<typename Pack<W>::Place*>(to) = (value)
 
-// Calls part.template run<W>(i) for consecutive parts of 0 .. n: first the widest, then at most one
-// of each smaller width down to 4, then single floats.
+// Calls part.template run<W>(i) to cover the indices from i up to n, W at a time. It uses the
+// widest registers as often as they fit, then each smaller width down to 4 at most once, then
+// single floats.
 template <size_t W, class Part>
 HEMIOLA_INLINE void sweep(size_t n, size_t i, Part& part) {
   if constexpr (W == kWidth) {

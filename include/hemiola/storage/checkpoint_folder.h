@@ -1,6 +1,7 @@
 // Lists, verifies and removes the checkpoints of a run. Each checkpoint is a numbered sub-folder
-// (ckpt-000007) with a manifest (manifest.h). A crash or a bad disk can leave any of them
-// incomplete or damaged, so readers verify them and fall back to an older one:
+// (ckpt-000007) with a manifest, a JSON file that describes it and lists its files (manifest.h). A
+// crash or a bad disk can leave any of them incomplete or damaged, so readers verify them and fall
+// back to an older one:
 //
 //   const auto good = newest_good(checkpoints_of_run("runs/movies/3"), print_warning);
 //   if (good) resume_from(good->path, good->manifest);
@@ -26,9 +27,9 @@ struct CheckpointPlace {
 std::string checkpoint_name(uint32_t sequence);  // "ckpt-000007"
 std::string part_file(uint32_t node);            // "node-1.json", a node's partial manifest
 
-// Returns the path of `checkpoints` in a run's folder. If checkpoint.dir is set, this is a symbolic
-// link to a folder whose name ends with the run's random id (the mark of run_folder.h). Throws
-// Error for a link to any other place.
+// Returns the path of the sub-folder `checkpoints` of a run's folder. With the setting
+// checkpoint.dir, this is a symbolic link to a folder whose name ends with the run's random id (see
+// run_folder.h). Throws Error for a link to any other place.
 std::string checkpoints_of_run(const std::string& run);
 
 // Lists the checkpoints, oldest first. Damaged ones are included, and symbolic links are not.
@@ -36,7 +37,7 @@ std::vector<CheckpointPlace> checkpoints_in(const std::string& folder);
 // Returns a number that is higher than that of every existing checkpoint, damaged or not.
 uint32_t next_sequence(const std::string& folder);
 
-// Throws Error, one sentence that names the file, if the manifest is missing or invalid.
+// Throws an Error that names the file if the manifest is missing or invalid.
 Manifest read_manifest(const std::string& folder);
 // Throws Error, which names the file, if it is missing or has changed since it was written.
 void verify_file(const std::string& path, const StoredFile& file);

@@ -7,12 +7,12 @@
 //   TABLE.N.safetensors      a shard: keys (row numbers), values (rows x columns) and optimiser
 //                            state (rows x state columns, if any); each row is in one shard.
 //                            The keys of a sparse table are 64-bit ids, grouped by partition.
-//   names.TABLE.txt          one line per row, if the rows have names
-//   known.txt                training examples that predictions should exclude, if any
-//   workers.N.safetensors    replaces the shards in checkpoints of schemes that average replicas
-//   (a name of its choice)   in a checkpoint: state that the program keeps outside the tables
+//   names.TABLE.txt          one line per row, if the rows have names known.txt
+//   training examples that predictions should exclude, if any workers.N.safetensors    replaces the
+//   shards in checkpoints of schemes that average replicas (a name of its choice)   in a
+//   checkpoint: state that the user's code keeps outside the tables
 //
-// docs/guides/using-a-model.md describes the format for readers without this program.
+// docs/guides/using-a-model.md describes the format for those who read it without Hemiola.
 #pragma once
 
 #include <cstdint>
@@ -58,7 +58,8 @@ struct StoredTable {
   // The optimizer that the state belongs to, such as "adagrad". It is empty for a table without an
   // optimizer, to whose rows updates are simply added.
   std::string optimizer = {};
-  // As in JobTable. The stamps are the last of the state columns.
+  // In an `exact` table, each row records which updates it contains. These *stamps* take the last
+  // `stamp_columns` of the state columns.
   bool exact = false;
   uint32_t stamp_columns = 0;
 
@@ -92,12 +93,12 @@ struct Manifest {
   static constexpr uint32_t kVersion = 3;
 
   // The version of the file that was read. to_json() always writes kVersion. Checkpoints of version
-  // 2 record their progress differently: as two passes for each epoch, and without the snapshots
-  // from which a program's loop restarts.
+  // 2 record their progress differently: with two entries in `progress_log` for each epoch, and
+  // without the snapshots from which a user's training loop restarts.
   uint32_t version = kVersion;
 
   std::string job;
-  std::string model;                            // model.kind
+  std::string model;                            // the value of the setting model.kind
   std::map<std::string, std::string> settings;  // of the job, as `key=value` would set them
   std::map<std::string, double> facts;  // numbers needed to use the model, such as the mean rating
   std::vector<StoredTable> tables;      // in order of TableId
@@ -109,11 +110,12 @@ struct Manifest {
   uint64_t seed = 0;
   uint32_t clock = 0;  // the slowest worker's count of steps
   uint32_t nodes = 1;
-  uint32_t workers = 1;              // on each node
-  uint32_t planned_workers = 1;      // the data were cut into blocks for this many workers
-  uint64_t examples = 0;             // in a pass over the training data
-  uint64_t data = 0;                 // a hash of the training data
-  bool averages = false;             // whether the files hold replicas instead of shards
+  uint32_t workers = 1;          // on each node
+  uint32_t planned_workers = 1;  // the work was divided up for this many workers
+  uint64_t examples = 0;         // in a pass over the training data
+  uint64_t data = 0;             // a hash of the training data
+  // Whether the files hold the workers' own copies of the model (replicas) instead of shards.
+  bool averages = false;
   std::vector<StoredFile> replicas;  // by node
   StoredProgress progress_log;       // which work is done
   std::vector<EpochRecord> epochs;   // statistics of the finished epochs
@@ -123,7 +125,7 @@ struct Manifest {
   std::vector<StoredFile> files() const;  // all but manifest.json
   uint64_t bytes() const;                 // of these files
   // Whether the checkpoint was trained on different data from those with this digest and number of
-  // examples. Version 2 used another hash function, so there only the number can be compared.
+  // examples. Version 2 used a different hash function, so there only the number can be compared.
   bool has_other_data(uint64_t digest, uint64_t example_count) const {
     return version >= 3 ? data != digest : examples != example_count;
   }

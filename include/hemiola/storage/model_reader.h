@@ -1,6 +1,7 @@
-// Reads a saved model. Training stores each table as shards, one per node, with rows in any order.
-// ModelReader verifies the shards against the manifest (manifest.h) and reassembles the table, so
-// the reader does not need to know how many nodes wrote it.
+// Reads a saved model. Training stores each table (matrix of parameters) as shards, one file per
+// node, with rows in any order. ModelReader verifies the shards against the manifest, the file that
+// lists them (manifest.h), and reassembles the table. The caller thus does not need to know how
+// many nodes wrote it.
 //
 //   const ModelReader model("runs/movies/latest");
 //   const StoredTable& table = model.table("factors");
@@ -57,8 +58,8 @@ class ModelReader {
   void each_row(const StoredTable& table, const RowVisitor& visit) const;
   // Maps row names to row numbers. The result is empty if the rows have no names.
   Dictionary names(const StoredTable& table) const;
-  // The content of known.txt, which lists the training examples that predictions should exclude, or
-  // an empty string if the model has none.
+  // The content of known.txt, which holds what predictions need to know of the training data, such
+  // as the items that each user has already rated. Empty if the model has no such file.
   std::string known() const;
 
  private:

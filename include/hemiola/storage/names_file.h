@@ -13,13 +13,13 @@
 
 namespace hemiola {
 
-// Files that are written and synced but not yet renamed to their final paths. Committing them needs
-// no further disk space.
+// Files that are written and synced but not yet renamed to their final paths. Committing (renaming)
+// them needs no further disk space.
 using Drafts = std::vector<std::unique_ptr<Publisher>>;
 
-// Writes the file, with "#17" for an unnamed row 17. If the table has no names, nothing is written
-// and the result is empty. If `drafts` is given, the file is appended to it instead of being
-// committed. Throws Error if the disk fails.
+// Writes the file and returns its name, size and checksum. It has "#17" for an unnamed row 17. If
+// the table has no names, nothing is written and the result is empty. If `drafts` is given, the
+// file is added to that list instead of being committed. Throws Error if the disk fails.
 StoredFile write_names(const std::string& folder, const JobTable& table,
                        const FileStore& store = disk(), Drafts* drafts = nullptr);
 

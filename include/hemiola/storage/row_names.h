@@ -1,6 +1,7 @@
 // Row numbers depend on the order and the content of the training data, so the same user or word
 // may have another row in the next run. To resume on changed data, and to let people query a model,
-// tables therefore carry the names of their rows. The types here describe those names.
+// tables (the model's parameter matrices) therefore carry the names of their rows. The types here
+// describe those names.
 #pragma once
 
 #include <cstdint>
@@ -34,9 +35,10 @@ struct JobTable {
   TableSpec spec;
   std::vector<RowKind> kinds;  // empty if the rows do not depend on the data
   RowNames names;
-  // With TableShape::exact, each row ends with `stamp_columns` floats that record which pushes it
-  // contains. Their number depends on the number of workers, and may be 0. In a table with
-  // limits on its growth, the one column that these need counts as a stamp.
+  // In an exact table (TableShape::exact), every update counts once even if work is repeated after
+  // a failure. Each row then ends with `stamp_columns` floats that record which pushes it contains.
+  // Their number depends on the number of workers, and may be 0. In a table with limits on its
+  // growth, the one column that these need counts as a stamp.
   bool exact = false;
   uint32_t stamp_columns = 0;
 };

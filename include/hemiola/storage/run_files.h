@@ -1,6 +1,6 @@
-// A run's folder may also contain the user's own files, or may have come from someone else. These
-// functions identify the files that Hemiola has written, so that it never overwrites or deletes
-// anything else.
+// Each run of a training job writes its results to a folder. That folder may also contain the
+// user's own files, or may have come from someone else. These functions identify the files that
+// Hemiola has written, so that it never overwrites or deletes anything else.
 #pragma once
 
 #include <string>
@@ -8,9 +8,9 @@
 
 namespace hemiola {
 
-// Throws Error if a name that the program uses in the folder is a symbolic link, a pipe or a
-// device. After this check, writing and deleting the run's files cannot reach other places. The
-// user's own files in the folder may be of any kind.
+// Throws Error if a name that Hemiola uses in the folder is a symbolic link, a pipe or a device.
+// After this check, writing and deleting the run's files cannot reach other places. The user's own
+// files in the folder may be of any kind.
 void check_run_folder(const std::string& folder);
 
 // Extracts the run's mark, a random id (run_folder.h), from the content of the file `lock`. Returns

@@ -48,7 +48,8 @@ class RunFolder {
  private:
   explicit RunFolder(std::string path);
 
-  // Creates the folder if necessary, and opens its lock file.
+  // Creates the folder if necessary, and locks it exclusively. Returns false if other processes
+  // hold the lock; with `wait` this process then shares it with them.
   bool open(bool wait);
   // Writes the mark into the lock file, and makes this process's lock a shared one.
   void write_mark_and_share(const std::string& mark);

@@ -1,9 +1,9 @@
 // A large zero-initialised array that uses physical memory only for the pages that are touched.
 //
-// A node reserves room for all rows of a table, although it may only ever hold a few of them. A
-// std::vector would write, and so allocate, every page. A large Arena is instead mapped from the
-// kernel, which provides zeroed pages on demand. Its address never changes, so pointers to rows
-// stay valid.
+// A node reserves room for all rows of a parameter table, although it may only ever hold a few of
+// them. A std::vector would write, and so allocate, every page. A large Arena is instead mapped
+// from the kernel, which provides zeroed pages on demand. Its address never changes, so pointers to
+// rows stay valid.
 #pragma once
 
 #include <cstddef>

@@ -1,6 +1,6 @@
-// Texts for errors of the system. Its own words for an exhausted resource, such as "Resource
-// temporarily unavailable" for a thread that cannot start, say neither what ran out nor what to do.
-// These functions add both, and leave all other errors as they are.
+// Messages for operating system errors. The system's own words for an exhausted resource, such as
+// "Resource temporarily unavailable" for a thread that cannot start, say neither what ran out nor
+// what to do. These functions add both, and leave all other errors as they are.
 #pragma once
 
 #include <exception>
@@ -15,7 +15,7 @@ inline constexpr const char* kOutOfMemory =
 // For a value of errno.
 std::string errno_text(int error);
 
-// For an exception that ends a node or the program.
+// For an exception that ends a node of the job, or the whole process.
 std::string exception_text(const std::exception& error);
 
 }  // namespace hemiola

@@ -1,4 +1,5 @@
-// A JSON value with a strict parser and a compact writer, for manifests, summaries and events.
+// A JSON value with a strict parser and a compact writer, for the metadata of saved models and
+// checkpoints, and for the summaries and event logs of runs.
 //
 // These files hold 64-bit digests and seeds, so unsigned integers up to 2^64 - 1 are kept exactly.
 // The keys of an object keep their order, so the same value always gives the same text. The parser
@@ -56,8 +57,8 @@ class Json {
 };
 
 // Parses a text that consists of one value and optional white space. Throws an Error such as
-// "PLACE: what is wrong, at byte N". Duplicate keys and nesting deeper than 64 levels are errors
-// too.
+// "PLACE: what is wrong, at byte N", where PLACE is `place`, usually the file's name. Duplicate
+// keys and nesting deeper than 64 levels are errors too.
 Json parse_json(std::string_view text, const std::string& place);
 
 // Writes the value on one line, except that each entry of the outer `indent` levels gets a line of

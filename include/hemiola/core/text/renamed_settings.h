@@ -13,10 +13,12 @@
 
 namespace hemiola {
 
-// "train.learning_rate" for "train.rate". Any other key is returned unchanged.
+// Returns the current name of an old key, such as "train.learning_rate" for "train.rate". Any other
+// key is returned unchanged.
 std::string current_key(std::string_view key);
 
-// "rotate" for the value "lend" of the key "sync.scheme". Any other value is returned unchanged.
+// Returns the current spelling of an old value, such as "rotate" for the value "lend" of the key
+// "sync.scheme". Any other value is returned unchanged.
 std::string current_value(std::string_view key, std::string_view value);
 
 // Some old values stand for two current settings: model.kind = "softmax" is model.kind = "linear"
@@ -30,7 +32,8 @@ std::string advice_for_removed(std::string_view key);
 // Translates the settings that were stored with a model or checkpoint, and drops removed ones.
 std::map<std::string, std::string> current_settings(const std::map<std::string, std::string>& old);
 
-// Translates a stored description of a scheme, such as "local" or "ssp(3) placement=lend".
+// Translates a stored description of a synchronisation scheme, such as "local" or "ssp(3)
+// placement=lend".
 std::string current_scheme(std::string_view description);
 
 }  // namespace hemiola

@@ -58,9 +58,10 @@ class Setting {
   Setting& path(bool several = false) { return path_ = several ? Path::several : Path::one, *this; }
 
   const std::string& key() const { return key_; }
-  const std::string& effect() const { return effect_; }
+  const std::string& effect() const { return effect_; }  // the description for users
   const std::string& unit() const { return unit_; }
   const std::string& only() const { return only_; }
+  // The choices of an enumerated setting.
   const std::vector<std::string>& words() const { return words_; }
   Kind kind() const { return kind_; }
   Path names() const { return path_; }  // whether the value names files
