@@ -80,7 +80,11 @@ void bind_operations(nb::class_<PythonWorker>& worker) {
       .def("barrier", [](Self self) { self.call_for_effect(std::mem_fn(&Run::barrier)); })
       .def("once", &PythonWorker::once)
       .def("state", &PythonWorker::state)
+      .def("replica", &PythonWorker::replica)
       .def("history", history_of);
+  worker.def("describe", [](Self self, const std::map<std::string, double>& facts) {
+    self.call_for_effect([&](Run& run) { run.describe({.facts = facts}); });
+  });
   worker.def("epochs", [](Self self, int count) {
     return self.open_loop([&](Run& run) { return run.epochs(count); }, kSameValue);
   });

@@ -15,6 +15,7 @@
 #include <utility>
 
 #include "hemiola/core/hash.h"
+#include "hemiola/core/random.h"
 #include "hemiola/kernels/vec.h"
 #include "python/bindings/worker.h"
 
@@ -75,6 +76,20 @@ size_t declare_table(PythonWorker& self, const std::string& name, uint64_t rows,
     self.tables().push_back(run.table(name, shape));
     return self.tables().size() - 1;
   });
+}
+
+// The values with which these rows start in the table `number` of a job with this seed.
+void initial_rows(const InitFields& init, uint64_t seed, uint64_t number, uint32_t dim,
+                  nb::handle id_array, nb::handle row_array) {
+  TableSpec spec{.row_length = dim, .init = init_from(init).rule};
+  if (spec.init.kind == Initialiser::Kind::given) throw nb::value_error("`init` is an array");
+  spec.init.seed = mix(seed, number);
+  const PythonArray<const uint64_t> ids(id_array);
+  const PythonArray<float> out(row_array);
+  const std::span<float> rows = out.exactly(ids.all().size() * dim);
+  for (size_t i = 0; i < ids.all().size(); ++i) {
+    initialise_row(spec, Key{ids.all()[i]}, rows.subspan(i * dim, dim));
+  }
 }
 
 // Rows are short, so a call of memcpy would cost as much as the copy. Whole cache lines need none.
@@ -278,6 +293,7 @@ void bind_tables(nb::module_& m, nb::class_<PythonWorker>& worker) {
     return id_array_of(self.call([&](Run&) { return self.samplers().at(sampler).draw(count); }));
   });
   m.def("hash_strings", hash_strings);
+  m.def("initial_rows", initial_rows);
 }
 
 }  // namespace hemiola

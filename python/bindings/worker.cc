@@ -120,6 +120,11 @@ void PythonWorker::once(nb::handle function) {
   call_for_effect([&](Run& run) { run.once([&] { call_back([&] { function(); }); }); });
 }
 
+void PythonWorker::replica(const std::string& name, nb::handle array) {
+  const std::span<float> values = replicas_.emplace_back(array).all();
+  call_for_effect([&](Run& run) { run.replica(name, values); });
+}
+
 void PythonWorker::declare_exact_steps(ExactModel model, nb::object save, nb::object load,
                                        nb::object hash) {
   model.save = [this, function = keep(std::move(save))] {
@@ -190,6 +195,7 @@ void PythonWorker::close() {
     joined.reset();
   }
   kept_.clear();
+  replicas_.clear();
 }
 
 }  // namespace hemiola

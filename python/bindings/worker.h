@@ -140,6 +140,8 @@ class PythonWorker {
   // Run::state() and Run::once() with Python functions.
   void state(const std::string& name, nb::object save, nb::object load);
   void once(nb::handle function);
+  // Run::replica() with an array of float32, whose memory is held until close().
+  void replica(const std::string& name, nb::handle array);
   // Run::exact_steps(). The functions of `model` are made from the three objects; `hash` may be
   // None.
   void declare_exact_steps(ExactModel model, nb::object save, nb::object load, nb::object hash);
@@ -179,6 +181,7 @@ class PythonWorker {
   void leave_all_loops();
 
   std::list<nb::object> kept_;
+  std::list<PythonArray<float>> replicas_;
   std::list<PythonBuffer> saved_parts_;  // the buffers from `save`, until the current call ends
   std::shared_ptr<JoinedRun> joined_;    // null after close()
   std::optional<ExactSteps> exact_;

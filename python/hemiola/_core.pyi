@@ -104,6 +104,9 @@ class Worker:
         """Like is_leader(), but False in a process that has come after the end of the job."""
     def state(self, name: str, save: Callable[[], bytes], load: Callable[[bytes], object],
               /) -> None: ...
+    def replica(self, name: str, values: np.ndarray, /) -> None: ...
+    def describe(self, facts: Mapping[str, float], /) -> None:
+        """Sets the numbers that the manifests of the run have under "facts"."""
     def table(self, name: str, rows: int, dim: int, init: tuple[str, float, float, Any],
               optimizer: tuple[str, float, float, float, float, float], partitions: int,
               exact: bool, admit_after: int, expire_after: int, /) -> int:
@@ -165,6 +168,9 @@ def hash_bytes(buffer: Any, /) -> int:
     """XXH3 of a contiguous buffer."""
 def hash_strings(strings: list[str | bytes], hashes: np.ndarray, /) -> None:
     """Fills `hashes` with XXH3 of the UTF-8 of each string."""
+def initial_rows(init: tuple[str, float, float, Any], seed: int, table: int, dim: int,
+                 ids: np.ndarray, rows: np.ndarray, /) -> None:
+    """Fills `rows` with the values that these ids start with in a job with this seed."""
 def exit_code(code: str, /) -> int: ...
 def override_exit_code(code: int, /) -> None:
     """The process exits with this code when the interpreter has shut down."""

@@ -28,8 +28,8 @@ from ._core import Error
 from ._engine import Engine, whole_number
 from ._exact_steps import ExactSteps
 from ._parameter_server.declarations import RowOptimizer
-from ._parameter_server.table import (KeySampler, Table, number_of, prefetch_tables, pull_tables,
-                                      push_tables)
+from ._parameter_server.table import (KeySampler, Table, declare_replica, number_of,
+                                      prefetch_tables, pull_tables, push_tables)
 from ._publish import publish
 
 Stateful = TypeVar("Stateful")
@@ -132,6 +132,16 @@ class Run:
                       admit_after, expire_after)
         self._has_tables = True
         return table
+
+    def replica(self, name: str, values: np.ndarray) -> None:
+        """Registers an array of float32 as this worker's copy of a dense model.
+
+        The script changes it in place, and step() and the collective operations average these
+        changes over the workers, under every scheme. It must start equal in all workers. It is
+        saved as a table with rows of 256 floats, the last of which is filled up with zeros.
+        """
+        declare_replica(self._engine, name, values)
+        self._has_tables = True
 
     def sampler(self, table: Table, weights: Any = None) -> KeySampler:
         """Declares a sampler of a table with `rows`, in proportion to `weights` or uniform."""

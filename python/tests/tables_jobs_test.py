@@ -145,3 +145,26 @@ def test_the_example_learns(nodes):
     assert Job(ROOT / "examples/numpy/ratings.py", 4, nodes=nodes).wait() == 0
     last = json.loads(Path("runs/ratings/1/metrics.jsonl").read_text().splitlines()[-1])
     assert last["metrics"]["rmse"] < 0.3  # the ratings deviate by 1, and their noise by 0.1
+
+
+def test_a_replica_next_to_a_table_moves_by_the_mean_of_the_changes():
+    script = write_script("""
+        import hemiola, numpy as np
+        run = hemiola.join()
+        table, net = run.table("t"), np.ones(300, np.float32)
+        for wrong in ([1.0], np.ones(4), net[::2], net * np.inf, net[:0]):
+            try:
+                run.replica("wrong", wrong)
+                raise AssertionError(wrong)
+            except hemiola.Error:
+                pass
+        run.replica("net", net)
+        for _ in range(4):
+            net += 1 + 2 * run.id
+            table.push([7], [[1 + 2 * run.id]])
+            run.step()
+        run.barrier()
+        assert (net == 1 + 4 * 2).all() and table.pull([7]) == 4 * 4
+    """)
+    assert Job(script, nodes=2).wait() == 0
+    assert (hemiola.load("train").table("net").pull([0, 1]).ravel()[:300] == 9).all()

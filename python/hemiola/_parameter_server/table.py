@@ -19,7 +19,7 @@ MAX_COUNT = 2**32 - 1
 _NUMPY = _core.NumPy()
 
 
-def _init_fields(init: Any, table: str, rows: int | None, dim: int) -> tuple:
+def init_fields(init: Any, table: str, rows: int | None, dim: int) -> tuple:
     if init is None or isinstance(init, Init):
         init = init or Init("constant", 0)
         return init.kind, init.first, init.second, ()
@@ -57,7 +57,7 @@ class Table:
         self._engine = engine
         self._number = engine.call(
             "table", name, self._rows or 0, self._dim,
-            _init_fields(init, name, self._rows, self._dim), optimizer_fields(optimizer, name),
+            init_fields(init, name, self._rows, self._dim), optimizer_fields(optimizer, name),
             whole_number(partitions, f"`partitions` of `{name}`", 0, MAX_COUNT), bool(exact),
             whole_number(admit_after, f"`admit_after` of `{name}`", 1, MAX_COUNT), lifetime)
 
@@ -176,6 +176,18 @@ def prefetch_tables(engine: Engine, ids: Mapping[Table, Any], steps: int) -> Non
     _check_tables(engine, ids)
     engine.call("prefetch_tables", [(table._number, table._as_ids(ids[table])) for table in ids],
                 whole_number(steps, "the steps of prefetch()", 0, 2**30 - 1))
+
+
+def declare_replica(engine: Engine, name: str, values: np.ndarray) -> None:
+    """The engine works in the array's own memory, so nothing can be converted."""
+    if not isinstance(name, str) or not name.isprintable():
+        raise Error(f"the name of a replica must be a printable string, not {name!r}")
+    if not (isinstance(values, np.ndarray) and values.dtype == np.float32 and values.flags.carray):
+        raise Error(f"the replica `{name}` must be a contiguous and writable NumPy array of "
+                    "float32, because it is changed in place")
+    if not np.isfinite(values).all():
+        raise Error(f"an initial value of `{name}` is NaN or infinite")
+    engine.call("replica", name, values)
 
 
 class KeySampler:
