@@ -16,6 +16,7 @@ import torch
 
 from .._core import Error
 from ..torch import Run, Step
+from ..torch._exact_loader import ExactStep
 from ..torch._loader import load_examples
 from ..torch._prefetch import Prefetcher
 from ..torch._refusals import check_dataset
@@ -63,7 +64,7 @@ class Batches:
 
 
 class _Epoch:
-    """Presents the batches of an epoch as hemiola.torch.Step needs them."""
+    """Presents the batches of an epoch as an ExactStep needs them."""
 
     def __init__(self, batches: Batches, count: int, accumulation: int, num_workers: int) -> None:
         self.key = batches.key
@@ -137,7 +138,7 @@ class StepLoop:
         self._index = None
         data = self._data_of(epoch)
         self._run._random_state.move_to(derive_key(data.key, "step", index))
-        return Step(self._run._stepper, self._run._random_state, data, index)
+        return ExactStep(self._run._stepper, self._run._random_state, data, index)
 
     def load(self, epoch: int, number: int) -> Any:
         """Returns a micro-batch by its number in the epoch."""

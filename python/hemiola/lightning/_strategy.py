@@ -143,7 +143,7 @@ class Strategy(SingleDeviceStrategy):
                                     lambda saved: _state.restore_other_callbacks(trainer, saved)))
         state += [scaler] if (scaler := getattr(self.precision_plugin, "scaler", None)) else []
         self.run = hemiola_torch.join(self.lightning_module, self.optimizers, state=state,
-                                      seed=self._seed, **self._options)
+                                      seed=self._seed, **{"scheme": "exact", **self._options})
         self.run.state("trainer", StateAtEachStep(self._progress, self._restore_progress))
         self._collectives = Collectives(
             self.run, lambda is_writer: _loggers.set_writer(trainer, is_writer))

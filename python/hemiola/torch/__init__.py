@@ -9,15 +9,20 @@
             optimizer.step(); scheduler.step(); optimizer.zero_grad()
     run.save("model.safetensors")
 
-docs/python/pytorch.md is the tutorial. The package is plain Python on top of the engine's exact
-steps, so the wheel does not depend on a version of PyTorch.
+docs/python/pytorch.md is the tutorial. A model with an Embedding or an EmbeddingBag, whose rows are
+spread over the nodes, has the same loop and other guarantees (docs/python/embeddings.md). The
+package is plain Python on top of the engine, so the wheel does not depend on a version of PyTorch.
 """
 
 from .._optional import needed
 
 needed("torch", "hemiola.torch")
 
+from ._embeddings.modules import Embedding, EmbeddingBag  # noqa: E402
+from ._join import join  # noqa: E402
 from ._loader import Loader, Step  # noqa: E402
-from ._run import Run, join  # noqa: E402
+from ._local_steps.saved import load_model, write_model  # noqa: E402
+from ._run import Run  # noqa: E402
 
-__all__ = ["Loader", "Run", "Step", "join"]
+__all__ = ["Embedding", "EmbeddingBag", "Loader", "Run", "Step", "join", "load_model",
+           "write_model"]

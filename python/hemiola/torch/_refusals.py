@@ -1,4 +1,4 @@
-"""Refuses models, optimizers and data sets with which exact steps would go wrong silently.
+"""Refuses models, optimizers and data sets with which training would go wrong silently.
 
 Classes are recognised by their names, because importing them would take seconds.
 """
@@ -64,6 +64,14 @@ def check_optimizers(optimizers: Sequence[torch.optim.Optimizer]) -> None:
         if not hasattr(optimizer, "param_groups"):
             raise Error(f"the optimizer is a {type(optimizer).__name__}, but must be a "
                         "torch.optim.Optimizer or a list of them")
+
+
+def check_objects(objects: Sequence[Any]) -> None:
+    """Raises Error if one of the objects in `state=` cannot be saved."""
+    for number, thing in enumerate(objects):
+        if not (hasattr(thing, "state_dict") and hasattr(thing, "load_state_dict")):
+            raise Error(f"state[{number}] is a {type(thing).__name__}, but must have the methods "
+                        "state_dict() and load_state_dict()")
 
 
 def check_dataset(dataset: Any) -> None:

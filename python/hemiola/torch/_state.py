@@ -13,7 +13,7 @@ from typing import Any
 import numpy as np
 import torch
 
-from .._core import Error, hash_bytes
+from .._core import hash_bytes
 from . import _safetensors
 from ._buffers import Buffers
 from ._parameters import Parameters
@@ -36,10 +36,7 @@ class TrainingState:
         self._modules_with_extra_state = [
             module for module in model.modules()
             if type(module).get_extra_state is not torch.nn.Module.get_extra_state]
-        for number, thing in enumerate(objects):
-            if not (hasattr(thing, "state_dict") and hasattr(thing, "load_state_dict")):
-                raise Error(f"state[{number}] is a {type(thing).__name__}, but must have the "
-                            "methods state_dict() and load_state_dict()")
+        for thing in objects:
             if isinstance(thing, torch.amp.GradScaler):
                 # It sets itself up in scale(), which a node without a micro-batch never calls.
                 thing.scale(torch.zeros((), device=next(model.parameters()).device))
@@ -102,7 +99,7 @@ class TrainingState:
             thing.load_state_dict(read(saved))
         for optimizer, saved in zip(self._optimizers, structure["optimizers"], strict=True):
             optimizer.state.clear()  # first, so that it is never in memory twice
-            _load_optimizer(optimizer, read(saved))
+            load_optimizer(optimizer, read(saved))
 
     def _model_tensors(self) -> dict[str, torch.Tensor]:
         tensors = self.parameters.trained() | self.buffers.by_name()
@@ -127,7 +124,8 @@ def _like(parameter: torch.Tensor, tensor: torch.Tensor) -> torch.Tensor:
     return torch.empty_like(parameter, dtype=tensor.dtype).copy_(tensor)
 
 
-def _load_optimizer(optimizer: torch.optim.Optimizer, saved: dict[str, Any]) -> None:
+def load_optimizer(optimizer: torch.optim.Optimizer, saved: dict[str, Any]) -> None:
+    """Replaces the optimizer's state by a state_dict()."""
     # load_state_dict() converts the tensors to the type of their parameter, which is undone here.
     # Otherwise an optimizer with float32 moments for bfloat16 parameters would lose precision.
     with warnings.catch_warnings():

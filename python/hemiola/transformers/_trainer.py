@@ -103,7 +103,7 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
         state += [self.accelerator.scaler] if self.accelerator.scaler else []
         with launcher_visible():
             self.run = hemiola_torch.join(self.model, self.optimizer.optimizer, state=state,
-                                          seed=self.args.seed)
+                                          scheme="exact", seed=self.args.seed)
         self.run.state("trainer", StateAtEachStep(self._progress, self._restore_progress))
         self._use(Collectives(self.run, self._on_writer_change))
         self._loop = StepLoop(self.run, loader, batches_per_epoch=len(loader),

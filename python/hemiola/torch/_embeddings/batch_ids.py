@@ -1,0 +1,77 @@
+"""Finds out which parts of a batch a model uses as ids.
+
+To fetch the rows of all tables together, and those of later steps early, we must know the ids
+before the forward pass asks for them. Most models pass a tensor of the batch to an embedding, or
+some of its columns. Such a view is recognised by its address, and the same view of another batch
+then predicts that batch's ids. A wrong prediction only costs time.
+"""
+
+from collections.abc import Iterator, Mapping
+from typing import Any, NamedTuple
+
+import torch
+
+
+class Columns(NamedTuple):
+    """A view that takes the same elements from every example of a tensor."""
+
+    example_shape: tuple[int, ...]  # of the tensor, without its first dimension
+    shape: tuple[int, ...]  # the same of the view
+    strides: tuple[int, ...]
+    offset: int
+
+
+class IdPlace(NamedTuple):
+    """Where ids are in a batch."""
+
+    tensor: int  # counts through the batch's tensors
+    dtype: torch.dtype
+    columns: Columns | None  # None stands for the whole tensor, whose length may vary
+
+
+def _tensors_in(value: Any) -> Iterator[torch.Tensor]:
+    if isinstance(value, torch.Tensor):
+        if value.is_cpu and value.layout == torch.strided and not value.is_nested:
+            yield value
+    elif isinstance(value, (Mapping, list, tuple)):
+        for item in value.values() if isinstance(value, Mapping) else value:
+            yield from _tensors_in(item)
+
+
+class BatchIds:
+    """The tensors of one micro-batch, which may be nested in lists, tuples and dicts."""
+
+    def __init__(self, batch: Any) -> None:
+        self._tensors = list(_tensors_in(batch))
+        self._versions = [tensor._version for tensor in self._tensors]
+
+    def place_of(self, ids: torch.Tensor) -> IdPlace | None:
+        """None unless the ids are a view of a tensor that the program has not changed."""
+        for number, tensor in enumerate(self._tensors):
+            offset = (ids.data_ptr() - tensor.data_ptr()) // tensor.element_size()
+            if not (0 <= offset < tensor.numel() and ids.dtype == tensor.dtype
+                    and tensor.is_contiguous() and tensor._version == self._versions[number]):
+                continue
+            if ids.numel() == tensor.numel() and ids.is_contiguous():
+                return IdPlace(number, ids.dtype, None)
+            if not (ids.ndim and tensor.ndim and len(ids) == len(tensor)):
+                continue
+            last = offset + sum((n - 1) * step for n, step in zip(ids.shape[1:], ids.stride()[1:]))
+            if ids.stride(0) == tensor.stride(0) and last < tensor[0].numel():
+                return IdPlace(number, ids.dtype,
+                               Columns(tensor.shape[1:], ids.shape[1:], ids.stride(), offset))
+        return None
+
+    def at(self, place: IdPlace) -> torch.Tensor | None:
+        """The ids at a place of an earlier batch, or None if this one has another form."""
+        if place.tensor >= len(self._tensors):
+            return None
+        tensor, columns = self._tensors[place.tensor], place.columns
+        if tensor.dtype != place.dtype or not tensor.is_contiguous():
+            return None
+        if columns is None:
+            return tensor
+        if tensor.ndim == 0 or tensor.shape[1:] != columns.example_shape:
+            return None
+        return tensor.as_strided((len(tensor), *columns.shape), columns.strides,
+                                 tensor.storage_offset() + columns.offset)

@@ -1,0 +1,207 @@
+"""Modules like those of torch.nn, whose rows are not parameters but are stored in a table.
+
+A module holds only the declaration of its table. hemiola.torch.join() connects it to the tables of
+a job, and hemiola.torch.load_model() to those of a saved model. A look-up gets an ordinary tensor
+with a row for each id from there, and everything after that is plain autograd.
+"""
+
+from typing import Any, Protocol
+
+import torch
+
+from ..._core import Error
+from ..._engine import whole_number
+from ..._parameter_server.declarations import Adagrad, RowOptimizer, normal
+from ..._parameter_server.table import Table
+
+_ID_TYPES = (torch.int64, torch.uint64, torch.int32)
+
+
+class RowSource(Protocol):
+    """Where the modules of a model get their rows."""
+
+    def rows(self, name: str, ids: torch.Tensor, trains: bool) -> torch.Tensor:
+        """A matrix with a row for each id. If it `trains`, its gradient will update the table."""
+
+    def table(self, name: str) -> Table:
+        """The table of a running job."""
+
+
+def _describe(value: Any) -> str:
+    if isinstance(value, torch.Tensor):
+        return f"a tensor of {value.dtype} with the shape {tuple(value.shape)} on '{value.device}'"
+    return f"a {type(value).__name__}"
+
+
+def _is_tensor(value: Any, dtypes: tuple[torch.dtype, ...]) -> bool:
+    return (isinstance(value, torch.Tensor) and value.dtype in dtypes and value.is_cpu
+            and value.layout == torch.strided and not value.is_nested)
+
+
+class TableModule(torch.nn.Module):
+    """What Embedding and EmbeddingBag share."""
+
+    def __init__(self, name: str, dim: int, optimizer: RowOptimizer, init: Any,
+                 options: dict[str, Any]) -> None:
+        super().__init__()
+        if not isinstance(name, str):
+            raise Error(f"the first argument of {type(self).__name__} is the name of its table, "
+                        f"not {name!r}; it needs no number of rows")
+        if not isinstance(optimizer, RowOptimizer):
+            raise Error(f"the optimizer of `{name}` must be hemiola.SGD(...), Adagrad(...), "
+                        f"RowwiseAdagrad(...) or Adam(...), not {optimizer!r}")
+        self.name = name
+        self.dim = whole_number(dim, f"`dim` of `{name}`", 1)
+        self.declaration = {"dim": self.dim, "optimizer": optimizer, "init": init, **options}
+        self.source: RowSource | None = None
+
+    @property
+    def table(self) -> Table:
+        """From join() on, the table. It is for Run.sampler(), Run.count_rows() and the like."""
+        return self._connected_source().table(self.name)
+
+    def extra_repr(self) -> str:
+        return f"{self.name!r}, dim={self.dim}"
+
+    def __getstate__(self) -> dict[str, Any]:
+        """A copy of the module is not connected, because a table cannot be copied."""
+        return super().__getstate__() | {"source": None}
+
+    def _connected_source(self) -> RowSource:
+        if self.source is None:
+            raise Error(f"the embedding `{self.name}` has no rows yet; first pass its model to "
+                        "hemiola.torch.join() or hemiola.torch.load_model()")
+        return self.source
+
+    def _check_ids(self, ids: Any) -> None:
+        if not _is_tensor(ids, _ID_TYPES):
+            raise Error(f"the ids for `{self.name}` are {_describe(ids)}, but must be a tensor of "
+                        "int64, uint64 or int32 on the CPU; hemiola.hash_ids() converts strings")
+
+    def _rows(self, ids: torch.Tensor) -> torch.Tensor:
+        trains = self.training and torch.is_grad_enabled()
+        return self._connected_source().rows(self.name, ids, trains)
+
+
+class Embedding(TableModule):
+    """Like torch.nn.Embedding, for any 64-bit ids, with rows that are spread over the nodes.
+
+    Args:
+        name: of the table. Modules with the same name and arguments share their rows.
+        dim: the floats in a row.
+        optimizer: of the rows, which their owners apply. The model's optimizer never sees them.
+        init: the initial values of a row.
+        **options: further arguments of Run.table(), such as `rows`.
+    """
+
+    def __init__(self, name: str, dim: int, optimizer: RowOptimizer = Adagrad(lr=0.05),
+                 init: Any = normal(0.01), **options: Any) -> None:
+        super().__init__(name, dim, optimizer, init, options)
+
+    def forward(self, input: torch.Tensor) -> torch.Tensor:
+        """Returns the rows of ids of any shape, in a tensor of the shape (*input.shape, dim)."""
+        self._check_ids(input)
+        rows = self._rows(input).view(*input.shape, self.dim)
+        return rows.clone() if rows.requires_grad else rows  # a leaf could not be changed in place
+
+
+class _SumOfBags(torch.autograd.Function):
+    """Adds up consecutive rows. PyTorch's own backward pass would first sort their indices."""
+
+    @staticmethod
+    def forward(context: Any, rows: torch.Tensor, lengths: torch.Tensor) -> torch.Tensor:
+        context.save_for_backward(lengths)
+        if len(rows) == 0:
+            return rows.new_zeros(len(lengths), rows.shape[1])
+        return torch.nn.functional.embedding_bag(torch.arange(len(rows)), rows.detach(),
+                                                 lengths.cumsum(0) - lengths, mode="sum")
+
+    @staticmethod
+    def backward(context: Any, gradient: torch.Tensor) -> tuple[torch.Tensor, None]:
+        return gradient.contiguous().repeat_interleave(context.saved_tensors[0], dim=0), None
+
+
+class EmbeddingBag(TableModule):
+    """Like torch.nn.EmbeddingBag: the sum or the mean of the rows in each bag of ids.
+
+    `mode` is "sum" or "mean", and the other arguments are those of Embedding.
+    """
+
+    def __init__(self, name: str, dim: int, mode: str = "mean",
+                 optimizer: RowOptimizer = Adagrad(lr=0.05), init: Any = normal(0.01),
+                 **options: Any) -> None:
+        super().__init__(name, dim, optimizer, init, options)
+        if mode not in ("sum", "mean"):
+            raise Error(f"the mode of `{name}` is {mode!r}, but must be 'sum' or 'mean'")
+        self.mode = mode
+
+    def extra_repr(self) -> str:
+        return f"{super().extra_repr()}, mode={self.mode!r}"
+
+    def forward(self, input: torch.Tensor, offsets: torch.Tensor | None = None,
+                per_sample_weights: torch.Tensor | None = None) -> torch.Tensor:
+        """Returns a tensor of the shape (bags, dim), in which an empty bag has zeros.
+
+        Args:
+            input: a matrix with a bag of ids in each row, or the ids of all bags in a vector.
+            offsets: for a vector, the index at which each bag starts.
+            per_sample_weights: in the mode "sum", a factor for each id.
+        """
+        self._check_ids(input)
+        lengths = self._lengths_of_bags(input, offsets)
+        self._check_weights(input, per_sample_weights)
+        rows = self._rows(input)
+        if per_sample_weights is not None:
+            rows = rows * per_sample_weights.reshape(-1, 1)
+        sums = _SumOfBags.apply(rows, lengths)
+        return sums if self.mode == "sum" else sums / lengths.clamp(min=1).unsqueeze(1)
+
+    def _lengths_of_bags(self, ids: torch.Tensor, offsets: Any) -> torch.Tensor:
+        if ids.ndim == 2 and offsets is None:
+            return torch.full([len(ids)], ids.shape[1])
+        if ids.ndim != 1 or offsets is None:
+            raise Error(f"the ids for `{self.name}` have the shape {tuple(ids.shape)}, but must be "
+                        "a matrix without offsets or a vector with offsets")
+        if not _is_tensor(offsets, (torch.int64, torch.int32)) or offsets.ndim != 1:
+            raise Error(f"the offsets for `{self.name}` are {_describe(offsets)}, but must be a "
+                        "vector of int64 or int32 on the CPU")
+        bounds = torch.cat([offsets, torch.tensor([len(ids)])])
+        lengths = bounds.diff()
+        if bounds[0] != 0 or (lengths < 0).any():
+            raise Error(f"the offsets for `{self.name}` must start with 0, never decrease, and "
+                        f"not exceed the number of ids, which is {len(ids)}")
+        return lengths
+
+    def _check_weights(self, ids: torch.Tensor, weights: Any) -> None:
+        if weights is None:
+            return
+        if self.mode != "sum":
+            raise Error(f"`{self.name}` has the mode 'mean', but per_sample_weights need 'sum'")
+        if not _is_tensor(weights, (torch.float32,)) or weights.shape != ids.shape:
+            raise Error(f"the weights for `{self.name}` are {_describe(weights)}, but must be "
+                        f"float32 on the CPU with the shape of the ids, {tuple(ids.shape)}")
+
+
+def embeddings_in(model: torch.nn.Module) -> list[TableModule]:
+    """The model's modules that have a table."""
+    return [module for module in model.modules() if isinstance(module, TableModule)]
+
+
+def declarations_in(model: torch.nn.Module) -> dict[str, dict[str, Any]]:
+    """The arguments of Run.table() for each of the model's tables, by name."""
+    declarations: dict[str, dict[str, Any]] = {}
+    for module in embeddings_in(model):
+        first, own = declarations.setdefault(module.name, module.declaration), module.declaration
+        for key in first.keys() | own.keys():
+            one, other = first.get(key), own.get(key)
+            if one is not other and (hasattr(one, "shape") or hasattr(other, "shape")
+                                     or one != other):
+                raise Error(f"two embeddings share the table `{module.name}`, but differ in "
+                            f"`{key}`; give them the same arguments, or different names")
+    return declarations
+
+
+def connect(model: torch.nn.Module, source: RowSource) -> None:
+    """Makes the model's embeddings get their rows from `source`."""
+    for module in embeddings_in(model):
+        module.source = source

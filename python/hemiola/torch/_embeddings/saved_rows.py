@@ -1,0 +1,52 @@
+"""Gives the embeddings of a model the rows of a saved model, without a job.
+
+A saved table has only the rows that training has stored. A job answers a look-up of any other id
+with that row's initial values, so these are computed here in the same way.
+"""
+
+from collections.abc import Mapping
+from typing import Any
+
+import numpy as np
+import torch
+
+from ... import _core
+from ..._core import Error
+from ..._parameter_server.table import Table, init_fields
+from ..._runs import RunRecord
+from .tables import flat_ids
+
+
+class SavedRows:
+    """The RowSource of a saved model, whose files are mapped into memory."""
+
+    def __init__(self, record: RunRecord, declarations: Mapping[str, Mapping[str, Any]]) -> None:
+        self._declarations = declarations
+        self._numbers = {name: number for number, name in enumerate(record.tables)}
+        self._seed = int(record.settings.get("job.seed", 1))
+        self._tables = {}
+        for name, declared in declarations.items():
+            if name not in self._numbers:
+                raise Error(f"the model has the embedding `{name}`, but {record.path} has only the "
+                            f"tables {record.tables}")
+            table = self._tables[name] = record.table(name)
+            if (table.dim, table.rows) != (declared["dim"], declared.get("rows")):
+                raise Error(f"the embedding `{name}` has dim={declared['dim']} and rows="
+                            f"{declared.get('rows')}, but was saved with {table.dim} and "
+                            f"{table.rows}; make the model as it was trained")
+
+    def table(self, name: str) -> Table:
+        raise Error(f"`{name}` belongs to a saved model and not to a job; open it with "
+                    "hemiola.load(...).table()")
+
+    def rows(self, name: str, ids: torch.Tensor, trains: bool) -> torch.Tensor:
+        table, flat = self._tables[name], flat_ids(ids)
+        if table.rows:
+            return torch.from_numpy(table.pull(flat))
+        rows = table.pull(flat, default=np.nan)  # which no stored row has
+        is_missing = np.isnan(rows[:, 0])
+        initial = np.empty((is_missing.sum(), table.dim), np.float32)
+        _core.initial_rows(init_fields(self._declarations[name]["init"], name, None, table.dim),
+                           self._seed, self._numbers[name], table.dim, flat[is_missing], initial)
+        rows[is_missing] = initial
+        return torch.from_numpy(rows)

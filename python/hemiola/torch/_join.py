@@ -1,0 +1,71 @@
+"""Checks a model, and chooses the way in which it is trained."""
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
+
+import torch
+
+from .._core import Error
+from ._embeddings.modules import embeddings_in
+from ._exact_run import ExactRun
+from ._local_steps.run import LocalRun
+from ._refusals import check_model, check_objects, check_optimizers
+from ._run import Run
+
+_OPTIONS_OF_EXACT_STEPS = ("precision", "check_every")
+
+
+def join(model: torch.nn.Module,
+         optimizer: torch.optim.Optimizer | Sequence[torch.optim.Optimizer] | None = None,
+         state: Iterable[Any] = (), *, scheme: str | None = None, seed: int = 1,
+         **options: Any) -> Run:
+    """Joins the job that this process was started for, to train `model`. Alone, it is the job.
+
+    An ordinary model is trained in exact steps, and nothing is wrapped or patched. The nodes may
+    have different random weights: before the first step, all get those of the leader. Frozen
+    parameters must be equal, because they are never sent.
+
+    A model that contains an Embedding or an EmbeddingBag of this package is trained with a
+    parameter server (docs/python/embeddings.md). Its other parameters move into one block of
+    memory, and must be equal on all nodes, so call torch.manual_seed() before you make the model.
+
+    Args:
+        model: on the CPU or, if it has no embeddings of this package, on one GPU.
+        optimizer: one, or a list of them. A model that has only embeddings needs none.
+        state: the other objects that training changes, such as a scheduler, a GradScaler or a
+            moving average. They need state_dict() and load_state_dict().
+        scheme: "exact" for an ordinary model. With embeddings it is a scheme for tables, such as
+            "bsp" or "async", and the default on several nodes is "ssp(3)".
+        seed: of the order of the data, of the initial rows of embeddings, and from now on of the
+            global random generators of PyTorch, NumPy and `random`.
+        **options: those of hemiola.join(), such as name, folder, resume, settings and quiet. Exact
+            steps have two more. `precision` is that of the sum of gradients: "fixed64" gives the
+            same bits on any number of nodes, and "float32" takes less traffic and memory.
+            `check_every` is the number of steps between two comparisons of the nodes' models (32).
+    """
+    if isinstance(state, Mapping) or not isinstance(state, Iterable):
+        raise Error(f"state is a {type(state).__name__}, but must be a list, as in "
+                    "state=[scheduler]")
+    model = getattr(model, "_orig_mod", model)
+    optimizers = (list(optimizer) if isinstance(optimizer, Sequence)
+                  else [] if optimizer is None else [optimizer])
+    objects = [thing for thing in state if thing is not None]
+    check_model(model)
+    check_optimizers(optimizers)
+    check_objects(objects)
+
+    embeddings = embeddings_in(model)
+    if not embeddings:
+        if scheme not in (None, "exact"):
+            raise Error(f"the scheme is {scheme!r}, but a PyTorch model without a "
+                        "hemiola.torch.Embedding can only use 'exact'")
+        return ExactRun(model, optimizers, objects, seed, **options)
+    if scheme == "exact":
+        raise Error(f"the model has the embedding `{embeddings[0].name}`, which exact steps and "
+                    "the adapters for frameworks cannot train; write the loop with "
+                    "hemiola.torch.join(), and leave `scheme` out")
+    for name in _OPTIONS_OF_EXACT_STEPS:
+        if name in options:
+            raise Error(f"`{name}` is an option of exact steps, which a model with embeddings "
+                        "does not take; leave it out")
+    return LocalRun(model, optimizers, objects, seed, scheme=scheme, **options)

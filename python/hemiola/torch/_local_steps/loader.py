@@ -1,0 +1,218 @@
+"""Cuts the blocks of data that the engine assigns into local steps.
+
+A block is a few whole batches, so it does not depend on the number of nodes, and a run can resume
+in the middle of a pass on another number. The node that gets a block cuts each of its batches into
+as many *shares* as the job has nodes, and takes one step for each share. When every node has taken
+one step, the job has thus used one batch of examples:
+
+- The replica has moved by the mean of the nodes' updates, each from the mean loss of a share.
+- The tables have got the gradients of the shares. Each is scaled by its part of the batch, so their
+  sum is the gradient of a batch's mean loss.
+"""
+
+import collections
+import dataclasses
+import itertools
+from collections.abc import Generator, Iterator, Sequence
+from contextlib import closing
+from typing import Any, NamedTuple
+
+import torch
+
+from .._embeddings.tables import JobTables
+from .._loader import Loader, LoaderOptions, Pass, Step
+from .._run import Run
+from .._seeds import derive_key, seed_generators
+from .progress import Progress, Schedule
+from .replica import Replica
+
+# Long blocks keep prefetching going, which starts anew in each. Many blocks let the nodes finish a
+# pass at about the same time.
+_MAX_BATCHES_IN_BLOCK = 8
+_WANTED_BLOCKS = 64
+
+# The sums of the loop over blocks. The last are one for each schedule.
+_LOSS, _EXAMPLES_WITH_LOSS, _STEPS, _FIRST_SCHEDULE = range(4)
+
+
+@dataclasses.dataclass
+class Training:
+    """What the steps of a run work on."""
+
+    run: Run
+    seed: int
+    replica: Replica
+    tables: JobTables
+    progress: Progress
+    schedules: Sequence[Schedule]
+
+
+class _Share(NamedTuple):
+    """The examples of one step."""
+
+    positions: range  # in the pass
+    fraction: float  # of their batch
+
+
+class _LocalPass(Pass):
+    """A step is known by its share."""
+
+    def examples_of(self, step: _Share) -> range:
+        return step.positions
+
+    def shares(self, batches: range, nodes: int) -> list[_Share]:
+        shares = []
+        for batch in map(self.batch, batches):
+            bounds = [len(batch) * node // nodes for node in range(nodes + 1)]
+            shares += [_Share(batch[start:stop], (stop - start) / len(batch))
+                       for start, stop in itertools.pairwise(bounds) if start < stop]
+        return shares
+
+    def load_in_turn(self, shares: Sequence[_Share]) -> Iterator[list[Any]]:
+        """Yields the micro-batches of each share."""
+        waiting = collections.deque((share, index) for share in shares
+                                    for index in range(self.micro_batch_count(share)))
+        for share in shares:
+            yield [self.load(*waiting.popleft(), lambda: list(waiting))
+                   for _ in range(self.micro_batch_count(share))]
+
+
+class LocalLoader(Loader):
+    """Yields this node's steps. On equally fast nodes, each takes about len(self) of them."""
+
+    def __init__(self, training: Training, dataset: Any, options: LoaderOptions) -> None:
+        super().__init__(dataset, options)
+        self._training = training
+
+    def __iter__(self) -> Generator[Step, None, None]:
+        training = self._training
+        run, progress = training.run, training.progress
+        progress.begin_pass(len(self))
+        training.tables.begin_pass()
+        for schedule in training.schedules:
+            schedule.begin_pass()
+        examples = min(len(self.dataset), len(self) * self.batch_size)
+        in_block = min(max(len(self) // _WANTED_BLOCKS, 1), _MAX_BATCHES_IN_BLOCK)
+        data = _LocalPass(self, derive_key(training.seed, progress.passes_before))
+        with closing(data), closing(run.blocks(examples, in_block * self.batch_size)) as blocks:
+            for block in blocks:
+                first = block.start // self.batch_size
+                yield from self._steps_of_block(data, range(len(self))[first:first + in_block])
+        self._end_pass()
+
+    def _steps_of_block(self, data: _LocalPass, batches: range) -> Iterator[Step]:
+        training = self._training
+        run, progress = training.run, training.progress
+        training.replica.check_tensors()
+        shares = data.shares(batches, run.workers)
+        progress.begin_block(len(shares))
+        for share, micro_batches in zip(shares, self._prefetched(data.load_in_turn(shares))):
+            progress.begin_step()
+            for schedule in training.schedules:
+                schedule.begin_step(progress.index)
+            step = _LocalStep(training, data, share, micro_batches)
+            try:
+                yield step
+            finally:
+                training.tables.abandon_step()
+            step._require_end()
+            self._end_step(step)
+        progress.end_block(len(batches))
+
+    def _prefetched(self, steps: Iterator[list[Any]]) -> Iterator[list[Any]]:
+        """Loads steps ahead of their turn, and requests their rows."""
+        loaded: collections.deque[list[Any]] = collections.deque()
+        for micro_batches in steps:
+            if loaded:
+                self._training.tables.prefetch(micro_batches, len(loaded))
+            loaded.append(micro_batches)
+            if len(loaded) > self.prefetch_steps:
+                yield loaded.popleft()
+        yield from loaded
+
+    def _end_step(self, step: Step) -> None:
+        run = self._training.run
+        if step.loss is not None:
+            run.add(step.loss * step.examples, _LOSS)
+            run.add(step.examples, _EXAMPLES_WITH_LOSS)
+        run.add(1, _STEPS)
+        for number, schedule in enumerate(self._training.schedules):
+            run.add(schedule.end_step(), _FIRST_SCHEDULE + number)
+        run.step(step.examples)
+
+    def _end_pass(self) -> None:
+        """The totals tell also a node that has taken no step which schedulers follow the steps."""
+        training = self._training
+        totals = training.run.totals()
+        for number, schedule in enumerate(training.schedules):
+            if totals[_FIRST_SCHEDULE + number] == totals[_STEPS]:
+                schedule.move_to(len(self))
+        training.progress.end_pass()
+        if totals[_EXAMPLES_WITH_LOSS]:
+            training.run.log(loss=totals[_LOSS] / totals[_EXAMPLES_WITH_LOSS])
+
+
+class _LocalStep(Step):
+    """The end of its loop pushes the gradients of the rows, and leaves the others in `.grad`."""
+
+    def __init__(self, training: Training, data: _LocalPass, share: _Share,
+                 micro_batches: Sequence[Any]) -> None:
+        index = training.progress.index
+        super().__init__(index, training.progress.steps_before + index, len(share.positions))
+        self._training = training
+        self._data = data
+        self._share = share
+        self._batches = micro_batches
+
+    def __len__(self) -> int:
+        return len(self._batches)
+
+    def _micro_batches(self) -> Iterator[Any]:
+        tables, data, share = self._training.tables, self._data, self._share
+        gradients = _MeanGradients(list(self._training.replica.parameters.values()))
+        sums: list[float] = []
+        for index, batch in enumerate(self._batches):
+            self.micro_batch, self._weight, self._values = index, -1.0, []
+            seed_generators(derive_key(data.key, "compute", share.positions, index))
+            tables.begin_micro_batch(batch)
+            yield batch
+            self.micro_batch = None
+            weight = self._weight if self._weight >= 0 else len(data.micro_batch(share, index))
+            tables.end_micro_batch(weight)
+            gradients.take(weight)
+            self.total_weight += weight
+            if weight > 0:  # a mean over nothing is NaN
+                sums = [total + weight * value for total, value
+                        in itertools.zip_longest(sums, self._values, fillvalue=0.0)]
+        if self.total_weight > 0:
+            tables.push(share.fraction / self.total_weight)
+            gradients.assign()
+            self.means = tuple(total / self.total_weight for total in sums)
+
+
+class _MeanGradients:
+    """The weighted mean of the micro-batches' gradients. That of a single one is not copied."""
+
+    def __init__(self, parameters: Sequence[torch.Tensor]) -> None:
+        self._parameters = parameters
+        self._means: list[torch.Tensor | None] = [None] * len(parameters)
+        self._weight = 0.0
+        self.assign()
+
+    def take(self, weight: float) -> None:
+        """Moves `.grad` into the mean."""
+        self._weight += weight
+        for number, parameter in enumerate(self._parameters):
+            gradient, parameter.grad = parameter.grad, None
+            if weight == 0:
+                continue
+            part, mean = weight / self._weight, self._means[number]
+            if mean is not None:
+                mean = mean * (1 - part)
+                self._means[number] = mean if gradient is None else mean.add_(gradient, alpha=part)
+            elif gradient is not None:
+                self._means[number] = gradient if part == 1 else gradient * part
+
+    def assign(self) -> None:
+        for parameter, mean in zip(self._parameters, self._means):
+            parameter.grad = mean

@@ -1,0 +1,47 @@
+"""The part of the training state that is not averaged, so that every node has its own.
+
+That is the optimizers, the objects in `state=` and the buffers outside the replica. The engine
+keeps the leader's state from the start of each epoch, and gives it to a process that joins or
+resumes. It is encoded like the state of exact steps (../_state.py).
+"""
+
+import json
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import torch
+
+from .. import _safetensors
+from .._state import load_optimizer
+from .._structure import decode, encode
+
+
+class NodeState:
+    """Turns these objects into bytes and back."""
+
+    def __init__(self, optimizers: Sequence[torch.optim.Optimizer], objects: Sequence[Any],
+                 buffers: Mapping[str, torch.Tensor]) -> None:
+        self._optimizers = optimizers
+        self._objects = objects
+        self._buffers = dict(buffers)
+        self.save()  # fails now, and not at the first epoch
+
+    def save(self) -> bytes:
+        tensors: dict[str, torch.Tensor] = {}
+        parts = {"optimizers": [optimizer.state_dict() for optimizer in self._optimizers],
+                 "state": [thing.state_dict() for thing in self._objects],
+                 "buffers": self._buffers}
+        structure = {name: encode(part, name, tensors) for name, part in parts.items()}
+        return b"".join(_safetensors.file_parts(tensors, {"structure": json.dumps(structure)}))
+
+    @torch.no_grad()
+    def load(self, file: bytes) -> None:
+        reader = _safetensors.Reader(memoryview(file))
+        parts = {name: decode(part, reader.tensor)
+                 for name, part in json.loads(reader.metadata["structure"]).items()}
+        for thing, saved in zip(self._objects, parts["state"], strict=True):
+            thing.load_state_dict(saved)
+        for optimizer, saved in zip(self._optimizers, parts["optimizers"], strict=True):
+            load_optimizer(optimizer, saved)
+        for name, buffer in self._buffers.items():
+            buffer.copy_(parts["buffers"][name])

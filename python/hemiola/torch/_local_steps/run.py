@@ -1,0 +1,71 @@
+"""The Run of a model that is trained in local steps."""
+
+import os
+from collections.abc import Sequence
+from typing import Any
+
+import torch
+
+from ..._core import Error
+from ..._publish import publish
+from .._embeddings.modules import connect, declarations_in
+from .._embeddings.tables import JobTables
+from .._loader import Loader, LoaderOptions
+from .._run import Run
+from . import progress, replica
+from .loader import LocalLoader, Training
+from .node_state import NodeState
+
+
+class LocalRun(Run):
+    """Declares a table for each embedding, then the table of the progress, and then the replica."""
+
+    def __init__(self, model: torch.nn.Module, optimizers: Sequence[torch.optim.Optimizer],
+                 objects: Sequence[Any], seed: int, **options: Any) -> None:
+        declarations = declarations_in(model)
+        for name in declarations.keys() & {progress.NAME, replica.NAME}:
+            raise Error(f"an embedding cannot have the name `{name}`, which Hemiola uses itself")
+        if any(isinstance(thing, torch.amp.GradScaler) and thing.is_enabled() for thing in objects):
+            raise Error("a GradScaler cannot be used with embeddings, because their gradients "
+                        "would be pushed scaled; use bfloat16, which needs none")
+        dense = replica.Replica(model)
+        dense.check_optimizers(optimizers)
+        node_state = NodeState(optimizers, objects, {
+            name: buffer for name, buffer in replica.persistent_buffers(model).items()
+            if name not in dense.tensors})
+
+        super().__init__(model, seed, **options)
+        try:
+            tables = JobTables(self, declarations)
+            self._training = Training(self, self._seed, dense, tables, progress.Progress(self),
+                                      progress.schedules_of(objects))
+            if dense.tensors:
+                self.replica(replica.NAME, dense.values)
+            self._engine.call("describe", dense.facts())
+            self._engine.call("state", "torch_state", node_state.save, node_state.load)
+        except BaseException as error:
+            self._engine.close(error)
+            raise
+        dense.move_tensors_in()
+        connect(model, tables)
+
+    def save(self, path: str | os.PathLike | None = None) -> None:
+        """Saves the whole model in the run's folder, from which load_model() loads it.
+
+        Each node writes its own rows. finish() then keeps this model, and otherwise saves the last.
+        A file or an fsspec URL in `path` also gets the model's state_dict(), which has no rows.
+        """
+        super().save()
+        if path is not None:
+            self.once(lambda: publish(path, self._model_file()))
+
+    @property
+    def steps_done(self) -> int:
+        return self._training.progress.steps_before + max(self._training.progress.index, 0)
+
+    @property
+    def is_up_to_date(self) -> bool:
+        return True  # a new process reads the job's current values like any other
+
+    def _make_loader(self, dataset: Any, options: LoaderOptions) -> Loader:
+        return LocalLoader(self._training, dataset, options)

@@ -1,0 +1,67 @@
+"""Reads and writes the saved model of a job with embeddings, without a job.
+
+It has a table for each embedding, the table of the job's progress, and the replica with the dense
+parameters. The facts in its manifest say where each tensor is in the replica.
+"""
+
+import os
+from collections.abc import Mapping
+from typing import Any
+
+import numpy as np
+import torch
+
+from ..._core import Error
+from ..._parameter_server import model_writer
+from ..._runs import load
+from .._embeddings.modules import connect, declarations_in
+from .._embeddings.saved_rows import SavedRows
+from . import progress, replica
+
+_REPLICA_ROW = 256  # floats, as in Run.replica()
+
+
+def load_model(model: torch.nn.Module, run: str | os.PathLike) -> None:
+    """Makes `model` predict as the saved model of a run does, and puts it into eval() mode.
+
+    The dense parameters are copied. The embeddings look their rows up in the saved files, which are
+    mapped into memory and may be larger than it. Frozen parameters are not saved, so load them as
+    you did for training.
+
+    Args:
+        model: a new instance of the class that was trained, with the same arguments.
+        run: what hemiola.load() takes, such as a run's folder, its `model` folder or a job's name.
+    """
+    record = load(run)
+    rows = SavedRows(record, declarations_in(model))
+    values = np.empty(0, np.float32)
+    if replica.NAME in record.tables:
+        table = record.table(replica.NAME)
+        values = table.pull(np.arange(len(table))).ravel()
+    replica.load_tensors(model, values, record._manifest["facts"])
+    connect(model, rows)
+    model.eval()
+
+
+def write_model(folder: str | os.PathLike, model: torch.nn.Module,
+                tables: Mapping[str, Any]) -> None:
+    """Writes pretrained vectors and the model's dense parameters, for join(resume=folder).
+
+    Args:
+        folder: must not exist yet.
+        model: the model that the job will train.
+        tables: the rows of embeddings by name, as hemiola.write_model() takes them. An embedding
+            without `rows` may be left out, and then starts from its `init`.
+    """
+    declarations = declarations_in(model)
+    for name in tables.keys() - declarations.keys():
+        raise Error(f"the model has no embedding `{name}`, but only {list(declarations)}")
+    for name in declarations.keys() - tables.keys():
+        if declarations[name].get("rows"):
+            raise Error(f"the embedding `{name}` has `rows`, so write_model() needs its vectors")
+    dims = {name: declared["dim"] for name, declared in declarations.items()} | {progress.NAME: 1}
+    all_tables = {name: tables.get(name, ([], np.empty((0, dim)))) for name, dim in dims.items()}
+    if len(values := replica.Replica(model).values):
+        length = min(len(values), _REPLICA_ROW)
+        all_tables[replica.NAME] = np.pad(values, (0, -len(values) % length)).reshape(-1, length)
+    model_writer.write_model(folder, all_tables)

@@ -1,0 +1,339 @@
+"""hemiola.torch.Embedding and EmbeddingBag: against PyTorch's own, in jobs, and from an export."""
+
+import copy
+import json
+import runpy
+import sys
+from contextlib import suppress
+from pathlib import Path
+
+import embeddings_program
+import hemiola.torch
+import numpy as np
+import pytest
+import torch
+from conftest import ROOT
+from hemiola._exit import end_open_run
+from hemiola.torch import Embedding, EmbeddingBag
+from hemiola.torch._embeddings.batch_ids import BatchIds
+from hemiola.torch._local_steps.progress import Schedule
+from jobs import Job, write_script
+from torch import nn
+from torch.utils.data import TensorDataset
+
+IDS = torch.arange(-20, 20) * (2**57 + 1)  # PyTorch's modules get the indices into these
+
+
+@pytest.fixture
+def join():
+    """hemiola.torch.join. The runs end with the test."""
+    runs = []
+
+    def join(model, optimizer=None, **options):
+        runs.append(hemiola.torch.join(model, optimizer, name="test", quiet=True, **options))
+        return runs[-1]
+
+    torch.manual_seed(0)
+    yield join
+    for run in runs:
+        with suppress(hemiola.Error), run:  # finishes it, or fails it after a mistake
+            pass
+
+
+def rows_of(module):
+    return torch.from_numpy(module.table.pull(IDS))
+
+
+def ragged_bags(examples):
+    """Collates example numbers into bags of 0 to 4 ids, which repeat within and between bags."""
+    bags = [np.random.default_rng(number).integers(len(IDS), size=number % 5)
+            for number in examples]
+    indices = torch.from_numpy(np.concatenate(bags))
+    return {"indices": indices, "ids": IDS[indices], "target": torch.tensor(examples).sin(),
+            "offsets": torch.tensor([0, *map(len, bags[:-1])]).cumsum(0)}
+
+
+class BagModel(nn.Module):
+    def __init__(self, bag, is_weighted):
+        super().__init__()
+        torch.manual_seed(1)
+        self.bag, self.top = bag, nn.Linear(6, 1)
+        self.weights = nn.Parameter(torch.rand(len(IDS))) if is_weighted else None
+
+    def dense_optimizer(self):
+        return torch.optim.SGD([p for name, p in self.named_parameters() if "bag" not in name], 0.1)
+
+    def loss(self, batch, key):
+        weights = None if self.weights is None else self.weights[batch["indices"]]
+        pooled = self.bag(batch[key], batch["offsets"], per_sample_weights=weights)
+        return (self.top(pooled).squeeze(1) - batch["target"]).square().mean()
+
+
+@pytest.mark.parametrize("mode, is_weighted, micro_batch_size", [
+    ("sum", False, None), ("mean", False, None), ("sum", True, None), ("sum", True, 5)])
+@pytest.mark.parametrize("ours, theirs", [
+    (hemiola.SGD(lr=1), torch.optim.SGD), (hemiola.Adagrad(lr=0.05), torch.optim.Adagrad),
+    (hemiola.Adam(lr=0.01), torch.optim.SparseAdam)])
+def test_100_steps_match_pytorch(join, ours, theirs, mode, is_weighted, micro_batch_size):
+    model = BagModel(EmbeddingBag("bag", 6, mode, ours, hemiola.normal(0.5)), is_weighted)
+    optimizer = model.dense_optimizer()
+    run = join(model, optimizer)
+    initial = rows_of(model.bag)
+    reference = BagModel(nn.EmbeddingBag.from_pretrained(initial.clone(), freeze=False, mode=mode,
+                                                         sparse=True), is_weighted)
+    optimizers = [reference.dense_optimizer(), theirs(reference.bag.parameters(), lr=ours.lr)]
+    batches = []
+
+    def collate(examples):
+        batches.append(examples)
+        return ragged_bags(examples)
+
+    for number, step in enumerate(run.loader(range(1200), 12, micro_batch_size, collate_fn=collate,
+                                             prefetch_steps=0)):
+        for batch in step:
+            loss = model.loss(batch, "ids")
+            loss.backward()
+            step.record(loss)
+        optimizer.step()
+        expected = reference.loss(ragged_bags(sum(batches, [])), "indices")
+        expected.backward()
+        for own in optimizers:
+            own.step()
+            own.zero_grad()
+        batches.clear()
+        assert (step.number, step.loss) == (number, pytest.approx(expected.item(), abs=1e-5))
+    assert run.steps_done == 100 and (rows_of(model.bag) - initial).abs().max() > 0.1
+    assert (rows_of(model.bag) - reference.bag.weight).abs().max() < 1e-5
+    for name, parameter in model.named_parameters():
+        assert (parameter - reference.get_parameter(name)).abs().max() < 1e-5
+
+
+def test_modules_that_share_a_table_take_one_step_and_need_no_dense_optimizer(join):
+    shared = dict(optimizer=hemiola.Adagrad(lr=0.1), init=hemiola.normal(1))
+    model = nn.ModuleList([Embedding("t", 3, **shared), EmbeddingBag("t", 3, "mean", **shared)])
+    run = join(model)
+    weight = rows_of(model[0]).requires_grad_()
+    optimizer = torch.optim.Adagrad([weight], lr=0.1)
+    indices = torch.randint(len(IDS), (50, 4))
+    for step in run.loader(TensorDataset(IDS[indices], indices), 8, num_workers=1):
+        for ids, own in step:  # a column, several columns, and ids that cannot be predicted
+            (model[0](ids[:, 0]).relu_() * model[1](ids[:, 1:])
+             * model[0](ids.flip(0))[:, 2]).mean().backward()
+            (weight[own[:, 0]].relu() * weight[own[:, 1:]].mean(1)
+             * weight[own.flip(0)][:, 2]).mean().backward()
+        optimizer.step()
+        optimizer.zero_grad()
+    assert (rows_of(model[0]) - weight).abs().max() < 1e-5
+
+
+def test_views_of_a_batch_predict_the_ids_of_another():
+    def views(batch):
+        return [batch["x"][1], batch["x"][1][:, 2], batch["x"][1][:, 1:3].unsqueeze(2),
+                batch["flat"].view(-1, 1)]
+
+    first = {"x": [torch.ones(3), torch.arange(12).view(3, 4)], "flat": torch.arange(5)}
+    second = {"x": [torch.ones(2), torch.arange(20, 32)[4:].view(2, 4)], "flat": torch.arange(7)}
+    known = BatchIds(first)
+    for view, expected in zip(views(first), views(second)):
+        assert torch.equal(BatchIds(second).at(known.place_of(view)).flatten(), expected.flatten())
+    assert BatchIds([]).at(known.place_of(first["flat"])) is None
+    assert known.place_of(first["flat"] + 1) is None and known.place_of(first["x"][1][1:]) is None
+    assert known.place_of(first["flat"].add_(1)) is None
+
+
+def test_the_loader_prefetches_the_next_step_and_pulls_all_tables_together(join, monkeypatch):
+    model = nn.ModuleList([Embedding("a", 2), Embedding("b", 2)])
+    run, calls = join(model), []
+    table_calls = model[0].source._calls
+    for name in ("pull", "prefetch"):
+        def spy(ids, *steps, name=name, call=getattr(table_calls, name)):
+            calls.append((name, {table: own.tolist() for table, own in ids.items()}))
+            return call(ids, *steps)
+        monkeypatch.setattr(table_calls, name, spy)
+    for step in run.loader(TensorDataset(torch.arange(512).view(-1, 2)), 1):
+        for (ids,) in step:
+            (model[0](ids[:, 0]) * model[1](ids[:, 1])).sum().backward()
+    pulls = [ids for name, ids in calls if name == "pull" and ids][2:]  # after the first step
+    prefetches = [ids for name, ids in calls if name == "prefetch" and ids]
+    assert len(pulls) == 255 and all(ids.keys() == {"a", "b"} for ids in pulls)
+    assert len(prefetches) == 64 * 3 - 1  # all but the first step of each block, and the second
+    assert all(calls.index(("prefetch", ids)) < calls.index(("pull", ids)) for ids in prefetches)
+
+
+def test_look_ups_that_do_not_train_change_nothing(join):
+    model = nn.ModuleList([Embedding("trained", 2), Embedding("frozen", 2).eval()])
+    run = join(model)
+    before = rows_of(model[1])
+    for step in run.loader(IDS, 8):
+        for ids in step:
+            (model[0](ids) * model[1](ids)).sum().backward()
+            with torch.no_grad():
+                model[0](ids + 1)
+    model[0](IDS + 2)
+    assert [run.count_rows(module.table) for module in model] == [len(IDS), 0]
+    assert torch.equal(rows_of(model[1]), before)
+    with pytest.raises(hemiola.Error, match="outside"):
+        model[0](IDS).sum().backward()
+
+
+def test_wrong_arguments_of_a_look_up_raise_an_error(join):
+    model = nn.ModuleList([Embedding("e", 2, rows=5), EmbeddingBag("s", 2, "sum"),
+                           EmbeddingBag("m", 2, "mean")])
+    ids, offsets = torch.arange(4), torch.tensor([0, 2])
+    with pytest.raises(hemiola.Error, match="join"):
+        model[0](ids)
+    join(model)
+    for number, *arguments in [
+            (0, ids.float()), (0, [1]), (0, ids + 2), (0, ids.to("meta")), (1, ids),
+            (1, ids.view(2, 2), offsets), (1, ids.view(1, 2, 2)), (1, ids, offsets.float()),
+            (1, ids, offsets + 1), (1, ids, offsets * 3), (1, ids, torch.tensor([0, 3, 2])),
+            (1, ids, offsets[:0]), (1, ids, offsets, torch.ones(3)),
+            (1, ids, offsets, torch.ones(4).double()), (2, ids, offsets, torch.ones(4))]:
+        with pytest.raises(hemiola.Error, match=f"`{model[number].name}`"):
+            model[number](*arguments)
+    assert model[2](ids[:0], offsets * 0).tolist() == [[0, 0], [0, 0]]
+    assert model[1](ids[:0], offsets[:0]).shape == model[0](ids[:0]).shape == (0, 2)
+    assert torch.equal(model[1](ids.int(), offsets.int()), model[1](ids.view(2, 2)))
+    assert copy.deepcopy(model)[0].source is None
+
+
+def test_what_cannot_work_is_refused_with_its_name(join):
+    def with_linear(**options):
+        model = nn.Sequential(Embedding("e", 2), nn.Linear(2, 1, **options))
+        return dict(model=model, optimizer=torch.optim.SGD(model.parameters()))
+
+    for cause, arguments in {
+            "exact": with_linear() | dict(scheme="exact"),
+            "gossip": with_linear() | dict(scheme="gossip"),
+            "precision": with_linear() | dict(precision="float32"),
+            "GradScaler": with_linear() | dict(state=[torch.amp.GradScaler("cpu")]),
+            "no optimizer": with_linear() | dict(optimizer=None),
+            "not in the model": with_linear() | dict(optimizer=with_linear()["optimizer"]),
+            "float64": with_linear(dtype=torch.float64),
+            "`dense`": dict(model=Embedding("dense", 2)),
+            "`dim`": dict(model=nn.Sequential(Embedding("e", 2), Embedding("e", 3)))}.items():
+        with pytest.raises(hemiola.Error, match=cause):
+            join(**arguments)
+    for cause, make in {"name": lambda: Embedding(10, 2), "dim": lambda: Embedding("e", 0),
+                        "mode": lambda: EmbeddingBag("e", 2, "max"),
+                        "optimizer": lambda: Embedding("e", 2, None)}.items():
+        with pytest.raises(hemiola.Error, match=cause):
+            make()
+
+
+@pytest.mark.parametrize("mistake, cause", [
+    ("rows", "NaN"), ("dense", "NaN|finite"), ("replace", "'1.bias'"), ("unfreeze", "'1.weight'"),
+    ("break", "break")])
+def test_a_mistake_in_the_loop_is_an_error_and_not_a_wrong_model(join, mistake, cause):
+    model = nn.Sequential(Embedding("e", 2), nn.Linear(2, 1))
+    model[1].weight.requires_grad_(False)
+    optimizer = torch.optim.SGD(model.parameters())
+    run = join(model, optimizer)
+    model[1].weight.requires_grad_(mistake == "unfreeze")
+    with pytest.raises(hemiola.Error, match=cause) as raised:
+        for step in run.loader(IDS, 8):
+            for ids in step:
+                (model(ids).sum() * (torch.inf if mistake == "rows" else 1)).backward()
+                if mistake == "break":
+                    break
+            if mistake == "dense":
+                model[1].bias.grad.fill_(torch.nan)
+            if mistake == "replace":
+                model[1].bias.data = torch.zeros(1)
+            optimizer.step()
+    assert (raised.value.code == "diverged") == (mistake in ("rows", "dense"))
+
+
+@pytest.mark.parametrize("is_chained", [False, True])
+def test_a_scheduler_is_held_back_and_advanced_to_the_position_of_the_job(is_chained):
+    optimizer = torch.optim.SGD([torch.zeros(1)], lr=1)
+    scheduler = torch.optim.lr_scheduler.ExponentialLR(optimizer, 0.5)
+    if is_chained:
+        scheduler = torch.optim.lr_scheduler.ChainedScheduler([scheduler])
+    schedule = Schedule(scheduler)
+    for index in [0, 1, 1, 1, 5, 6, 6]:
+        schedule.begin_step(index)
+        assert optimizer.param_groups[0]["lr"] == 0.5**index
+        optimizer.step()
+        scheduler.step()
+        assert schedule.end_step()
+    schedule.begin_pass()
+    for index in [0, 4]:  # one that the program steps once in an epoch is left alone
+        schedule.begin_step(index)
+        assert not schedule.end_step() and optimizer.param_groups[0]["lr"] == 0.5**7
+
+
+def test_a_job_starts_from_pretrained_vectors_and_its_export_checks_the_model(join):
+    def make(hidden=300, name="a"):
+        return nn.Sequential(Embedding(name, 2), nn.Linear(2, hidden))
+
+    vectors, first, second = torch.randn(len(IDS), 2), make(), make()
+    hemiola.torch.write_model("pretrained", first, {"a": (IDS, vectors)})
+    run = join(second, torch.optim.SGD(second.parameters()), resume="pretrained")
+    run.save("dense.safetensors")
+    folder, served = run.finish().folder, make()
+    hemiola.torch.load_model(served, folder)
+    assert torch.equal(served(IDS), first[1](vectors)) and Path("dense.safetensors").exists()
+    for other in (make(hidden=301), make(name="b"), make()[:1], make().append(nn.Linear(1, 1))):
+        with pytest.raises(hemiola.Error):
+            hemiola.torch.load_model(other, folder)
+
+
+def test_a_job_survives_a_kill_resumes_on_other_nodes_and_predicts_the_same_from_its_export():
+    def check_export():
+        model = embeddings_program.Model()
+        hemiola.torch.load_model(model, embeddings_program.NAME)
+        expected = json.loads(Path("predictions.json").read_text())
+        assert embeddings_program.predictions_of(model) == pytest.approx(expected, abs=1e-6)
+
+    alone = embeddings_program.train(4)
+    check_export()
+    assert alone < 0.52  # guessing has 0.69, and the true odds have 0.49
+    script = embeddings_program.__file__
+    assert Job(script, 3, "kill", nodes=2).wait() == 0
+    assert hemiola.load(embeddings_program.NAME).summary["survived"]["nodes_lost"] == 1
+    assert Job(script, 4, nodes=3, options=["--resume"]).wait() == 0
+    result = hemiola.load(embeddings_program.NAME).result
+    assert result["epoch"] == 4 and result["log_loss"] == pytest.approx(alone, rel=0.005)
+    check_export()
+
+
+def test_nodes_with_different_embeddings_raise_an_error():
+    job = Job(write_script("""
+        import os, hemiola.torch, torch
+        model = hemiola.torch.Embedding("users", 4 + int(os.environ["RANK"]))
+        run = hemiola.torch.join(model)
+        try:
+            next(iter(run.loader(torch.arange(10), 2)))
+        except (hemiola.Error, hemiola.JobEnded) as error:
+            open(f"error-{run.id}", "w").write(str(error))
+            raise
+    """), nodes=2)
+    assert job.wait() == 1
+    assert any("another model" in path.read_text() for path in Path().glob("error-*"))
+
+
+def run_example(name, monkeypatch, *arguments):
+    monkeypatch.setattr(sys, "argv", [f"{name}.py", *arguments])
+    runpy.run_path(str(ROOT / f"examples/pytorch/{name}.py"), run_name="__main__")
+    end_open_run()
+    return hemiola.runs()[0].result
+
+
+def test_the_click_model_learns_generated_clicks(monkeypatch):
+    result = run_example("clicks", monkeypatch, "--examples=30000", "--batch-size=256")
+    assert result["log_loss"] < 0.55  # the share of clicks alone gives 0.60
+
+
+def test_the_click_model_reads_criteo_lines(monkeypatch):
+    Path("lines.tsv").write_text("".join(
+        "\t".join([str(n % 2), "", "-1", *["3"] * 11, "ab"[n % 2], *[""] * 25]) + "\n"
+        for n in range(400)))
+    result = run_example("clicks", monkeypatch, "--criteo", "lines.tsv", "lines.tsv",
+                         "--batch-size=4")
+    assert result["log_loss"] < 0.1 and result["rows"] == 27
+
+
+def test_the_two_towers_learn(monkeypatch):
+    result = run_example("two_towers", monkeypatch, "--visits=20000")
+    assert result["recall_at_20"] > 0.2  # guessing has 0.01
