@@ -176,6 +176,41 @@ def test_look_ups_that_do_not_train_change_nothing(join):
         model[0](IDS).sum().backward()
 
 
+def test_an_evaluation_creates_no_rows_under_schemes_whose_pulls_do():
+    script = write_script("""
+        import hemiola.torch, torch
+        model = torch.nn.ModuleList(hemiola.torch.Embedding(name, 2) for name in ("a", "b"))
+        run = hemiola.torch.join(model, scheme="async", settings={"sync.placements.b": "intent"})
+        ids = torch.arange(1000)
+        for is_training, data in [(True, ids), (False, ids + 1000)]:
+            model.train(is_training)
+            for step in run.loader(data, 20):
+                for batch in step:
+                    loss = (model[0](batch) * model[1](batch)).sum()
+                    if is_training:
+                        loss.backward()
+        model.train()
+        with torch.no_grad():
+            run.mean((model[0](batch) * model[1](batch)).sum() for batch in run.shard(ids + 2000))
+        assert [run.count_rows(module.table) for module in model] == [1000, 1000]
+        model[0].table.pull(ids + 3000)  # the control
+        assert run.count_rows(model[0].table) > 1000
+    """)
+    assert Job(script, nodes=2).wait() == 0
+
+
+def test_an_id_gets_its_row_when_enough_steps_have_used_it(join):
+    model = Embedding("e", 2, admit_after=2)
+    run = join(model)
+    for step in run.loader(torch.tensor([[1, 2, 2], [1, 3, 4]]), 1):
+        for ids in step:
+            model(ids).sum().backward()
+    assert run.owned_keys(model.table).tolist() == [1]
+    expected = model.eval()(torch.arange(5))
+    hemiola.torch.load_model(model, run.finish().folder)
+    assert torch.equal(model(torch.arange(5)), expected)
+
+
 def test_wrong_arguments_of_a_look_up_raise_an_error(join):
     model = nn.ModuleList([Embedding("e", 2, rows=5), EmbeddingBag("s", 2, "sum"),
                            EmbeddingBag("m", 2, "mean")])

@@ -29,24 +29,26 @@ def _joined(arrays: Sequence[np.ndarray]) -> np.ndarray:
 
 
 class _TableCalls:
-    """All calls of the engine's tables. Each takes its arguments by the names of the tables."""
+    """All calls of the engine's tables, by their names. Each is one request to each node."""
 
     def __init__(self, run: Run, declarations: Mapping[str, Mapping[str, Any]]) -> None:
+        self._run = run
         self.tables = {name: run.table(name, **options) for name, options in declarations.items()}
 
     def look_up(self, name: str, ids: np.ndarray) -> np.ndarray:
-        return self.tables[name].pull(ids)
+        return self.tables[name].lookup(ids)
 
     def pull(self, ids: Mapping[str, np.ndarray]) -> dict[str, np.ndarray]:
-        return {name: self.tables[name].pull(own) for name, own in ids.items()}
+        return {table.name: rows for table, rows in self._run.pull(self._by_table(ids)).items()}
 
     def push(self, updates: Mapping[str, tuple[np.ndarray, np.ndarray]]) -> None:
-        for name, (ids, gradients) in updates.items():
-            self.tables[name].push(ids, gradients)
+        self._run.push(self._by_table(updates))
 
     def prefetch(self, ids: Mapping[str, np.ndarray], steps: int) -> None:
-        for name, own in ids.items():
-            self.tables[name].prefetch(own, steps)
+        self._run.prefetch(self._by_table(ids), steps)
+
+    def _by_table(self, by_name: Mapping[str, Any]) -> dict[Table, Any]:
+        return {self.tables[name]: value for name, value in by_name.items()}
 
 
 class _LookUp(NamedTuple):
