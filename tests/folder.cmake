@@ -14,7 +14,7 @@ set(torch_tests torch_faults transformers lightning embeddings torch torch_pages
 set(slow_tests
     average_real_test averages_test every_scheme_test kge_umls_test partition_test
     placement_stress_test placement_sweep_test real_oracle_test resume_sim_test same_learning_test
-    table_coding_test table_survival_test
+    table_calls_test table_coding_test table_growth_test table_survival_test
     auto_nodes_test.py data_cache_test.py edges_test.py etcd_test.py library_test.py
     network_partition_test.py reproduction_test.py ray torch_install ${torch_tests})
 
