@@ -16,6 +16,7 @@ from conftest import ROOT
 from hemiola._exit import end_open_run
 from hemiola.torch import Embedding, EmbeddingBag
 from hemiola.torch._embeddings.batch_ids import BatchIds
+from hemiola.torch._local_steps.loader import _LocalPass
 from hemiola.torch._local_steps.progress import Schedule
 from jobs import Job, write_script
 from torch import nn
@@ -138,7 +139,41 @@ def test_views_of_a_batch_predict_the_ids_of_another():
         assert torch.equal(BatchIds(second).at(known.place_of(view)).flatten(), expected.flatten())
     assert BatchIds([]).at(known.place_of(first["flat"])) is None
     assert known.place_of(first["flat"] + 1) is None and known.place_of(first["x"][1][1:]) is None
-    assert known.place_of(first["flat"].add_(1)) is None
+
+
+def test_ids_that_differ_from_the_predicted_ones_get_their_own_rows(join):
+    def overlapping(examples):
+        sequence = torch.stack(examples)
+        return sequence[:-1], sequence[1:]
+
+    model = Embedding("e", 2)
+    run = join(model)
+    for step in run.loader(IDS, 8, collate_fn=overlapping):
+        for x, y in step:
+            y.numpy()[-1] = 7  # PyTorch does not notice this change
+            for ids in (y, x):
+                assert torch.equal(model(ids), torch.from_numpy(model.table.pull(ids)))
+
+
+def test_a_short_last_batch_is_not_cut_into_single_examples(join):
+    loader = join(Embedding("e", 2)).loader(torch.arange(13), 8)
+    shares = _LocalPass(loader, bytes(4)).shares(range(2), nodes=4)
+    assert [len(share.positions) for share in shares] == [2, 2, 2, 2, 2, 3]
+
+
+def test_a_validation_loader_leaves_the_training_loss(join):
+    model = Embedding("e", 2)
+    run = join(model)
+    for _ in run.epochs(1):
+        for step in run.loader(IDS, 8):
+            for ids in step:
+                model(ids).sum().backward()
+                step.record(1)
+        with torch.inference_mode():
+            for step in run.loader(IDS, 8):
+                for ids in step:
+                    step.record(2 + model(ids).sum())
+    assert run.history[0]["loss"] == 1
 
 
 def test_the_loader_prefetches_the_next_step_and_pulls_all_tables_together(join, monkeypatch):
@@ -161,8 +196,8 @@ def test_the_loader_prefetches_the_next_step_and_pulls_all_tables_together(join,
 
 
 def test_look_ups_that_do_not_train_change_nothing(join):
-    model = nn.ModuleList([Embedding("trained", 2), Embedding("frozen", 2).eval()])
-    run = join(model)
+    model = nn.ModuleList([Embedding("trained", 2), Embedding("frozen", 2).requires_grad_(False)])
+    run = join(model.train())
     before = rows_of(model[1])
     for step in run.loader(IDS, 8):
         for ids in step:
@@ -172,8 +207,17 @@ def test_look_ups_that_do_not_train_change_nothing(join):
     model[0](IDS + 2)
     assert [run.count_rows(module.table) for module in model] == [len(IDS), 0]
     assert torch.equal(rows_of(model[1]), before)
-    with pytest.raises(hemiola.Error, match="outside"):
+    with pytest.raises(hemiola.Error, match="cannot be trained"):
         model[0](IDS).sum().backward()
+
+
+def test_a_backward_pass_after_the_loop_over_micro_batches_is_refused(join):
+    model = Embedding("e", 2)
+    with pytest.raises(hemiola.Error, match="cannot be trained"):
+        for step in join(model).loader(IDS, 8):
+            for ids in step:
+                loss = model(ids).sum()
+            loss.backward()
 
 
 def test_an_evaluation_creates_no_rows_under_schemes_whose_pulls_do():

@@ -25,7 +25,7 @@ def load_examples(dataset: Any, indices: Sequence[int], collate_fn: Collate | No
     """Makes a batch as PyTorch's DataLoader does."""
     if type(dataset) is torch.utils.data.TensorDataset and not collate_fn:
         chosen = torch.from_numpy(np.array(indices, np.int64))  # the same batch, many times faster
-        return [tensor[chosen] for tensor in dataset.tensors]
+        return [tensor[chosen].contiguous() for tensor in dataset.tensors]
     if load_many := getattr(dataset, "__getitems__", None):
         examples = load_many(list(indices))
     else:

@@ -3,7 +3,8 @@
 To fetch the rows of all tables together, and those of later steps early, we must know the ids
 before the forward pass asks for them. Most models pass a tensor of the batch to an embedding, or
 some of its columns. Such a view is recognised by its address, and the same view of another batch
-then predicts that batch's ids. A wrong prediction only costs time.
+then predicts that batch's ids. The forward pass compares its ids with the predicted ones, so a
+wrong prediction only costs time.
 """
 
 from collections.abc import Iterator, Mapping
@@ -43,16 +44,15 @@ class BatchIds:
 
     def __init__(self, batch: Any) -> None:
         self._tensors = list(_tensors_in(batch))
-        self._versions = [tensor._version for tensor in self._tensors]
 
     def place_of(self, ids: torch.Tensor) -> IdPlace | None:
-        """None unless the ids are a view of a tensor that the program has not changed."""
+        """None unless the ids are a view of one of the tensors."""
         for number, tensor in enumerate(self._tensors):
             offset = (ids.data_ptr() - tensor.data_ptr()) // tensor.element_size()
             if not (0 <= offset < tensor.numel() and ids.dtype == tensor.dtype
-                    and tensor.is_contiguous() and tensor._version == self._versions[number]):
+                    and tensor.is_contiguous()):
                 continue
-            if ids.numel() == tensor.numel() and ids.is_contiguous():
+            if offset == 0 and ids.numel() == tensor.numel() and ids.is_contiguous():
                 return IdPlace(number, ids.dtype, None)
             if not (ids.ndim and tensor.ndim and len(ids) == len(tensor)):
                 continue

@@ -54,11 +54,17 @@ class TableModule(torch.nn.Module):
         self.dim = whole_number(dim, f"`dim` of `{name}`", 1)
         self.declaration = {"dim": self.dim, "optimizer": optimizer, "init": init, **options}
         self.source: RowSource | None = None
+        self._is_frozen = False
 
     @property
     def table(self) -> Table:
         """From join() on, the table. It is for Run.sampler(), Run.count_rows() and the like."""
         return self._connected_source().table(self.name)
+
+    def requires_grad_(self, requires_grad: bool = True) -> "TableModule":
+        """Freezes or unfreezes the rows. The same call on a parent module does not reach them."""
+        self._is_frozen = not requires_grad
+        return self
 
     def extra_repr(self) -> str:
         return f"{self.name!r}, dim={self.dim}"
@@ -79,7 +85,7 @@ class TableModule(torch.nn.Module):
                         "int64, uint64 or int32 on the CPU; hemiola.hash_ids() converts strings")
 
     def _rows(self, ids: torch.Tensor) -> torch.Tensor:
-        trains = self.training and torch.is_grad_enabled()
+        trains = self.training and not self._is_frozen and torch.is_grad_enabled()
         return self._connected_source().rows(self.name, ids, trains)
 
 

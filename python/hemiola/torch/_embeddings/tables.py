@@ -78,11 +78,11 @@ class JobTables:
             if trains:  # an evaluation without eval() is harmless, but backward() would be lost
                 rows.requires_grad_().register_hook(lambda _: _refuse_backward(name))
             return rows
-        if place := self._batch.place_of(ids):
+        flat, place = flat_ids(ids), self._batch.place_of(ids)
+        if place:
             self._places[name, place] = None
         look_up = self._pulled.pop((name, place), None)
-        if look_up is None:
-            flat = flat_ids(ids)
+        if look_up is None or not np.array_equal(look_up.ids, flat):
             look_up = _LookUp(name, flat, torch.from_numpy(self._calls.pull({name: flat})[name]))
         self._look_ups.append(look_up)
         return look_up.rows.requires_grad_()
@@ -115,7 +115,14 @@ class JobTables:
         """Keeps the micro-batch's gradients, which count with this weight."""
         self._weighted += [(look_up, weight) for look_up in self._look_ups
                            if weight > 0 and look_up.rows.grad is not None]
+        for name, _, rows in self._look_ups:
+            rows.register_hook(lambda _, name=name: _refuse_backward(name))
         self._batch, self._pulled, self._look_ups = None, {}, []
+
+    @property
+    def has_gradients(self) -> bool:
+        """Whether a finished micro-batch of this step has left a gradient for some row."""
+        return bool(self._weighted)
 
     def push(self, factor: float) -> None:
         """Pushes the weighted sum of the step's gradients times `factor`."""
@@ -138,6 +145,6 @@ class JobTables:
 
 
 def _refuse_backward(name: str) -> None:
-    raise Error(f"backward() has reached rows of `{name}` that were looked up outside of "
-                "`for ... in step`, so they cannot be trained; use run.loader(), or call eval() on "
-                "the embedding")
+    raise Error(f"backward() has reached rows of `{name}` that cannot be trained; look them up and "
+                "call backward() in the same turn of `for ... in step`, or call eval() on the "
+                "embedding")

@@ -63,9 +63,12 @@ class _LocalPass(Pass):
     def shares(self, batches: range, nodes: int) -> list[_Share]:
         shares = []
         for batch in map(self.batch, batches):
-            bounds = [len(batch) * node // nodes for node in range(nodes + 1)]
+            # BatchNorm cannot train on a single example, so a short last batch has fewer shares.
+            is_short = len(batch) < len(self.batch(0))
+            count = min(nodes, max(len(batch) // 2, 1) if is_short else len(batch))
+            bounds = [len(batch) * share // count for share in range(count + 1)]
             shares += [_Share(batch[start:stop], (stop - start) / len(batch))
-                       for start, stop in itertools.pairwise(bounds) if start < stop]
+                       for start, stop in itertools.pairwise(bounds)]
         return shares
 
     def load_in_turn(self, shares: Sequence[_Share]) -> Iterator[list[Any]]:
@@ -130,9 +133,9 @@ class LocalLoader(Loader):
                 yield loaded.popleft()
         yield from loaded
 
-    def _end_step(self, step: Step) -> None:
+    def _end_step(self, step: "_LocalStep") -> None:
         run = self._training.run
-        if step.loss is not None:
+        if step.loss is not None and step.has_trained:
             run.add(step.loss * step.examples, _LOSS)
             run.add(step.examples, _EXAMPLES_WITH_LOSS)
         run.add(1, _STEPS)
@@ -163,6 +166,7 @@ class _LocalStep(Step):
         self._data = data
         self._share = share
         self._batches = micro_batches
+        self.has_trained = False  # as opposed to a step of a validation loader
 
     def __len__(self) -> int:
         return len(self._batches)
@@ -185,6 +189,7 @@ class _LocalStep(Step):
                 sums = [total + weight * value for total, value
                         in itertools.zip_longest(sums, self._values, fillvalue=0.0)]
         if self.total_weight > 0:
+            self.has_trained = tables.has_gradients or gradients.exist
             tables.push(share.fraction / self.total_weight)
             gradients.assign()
             self.means = tuple(total / self.total_weight for total in sums)
@@ -212,6 +217,10 @@ class _MeanGradients:
                 self._means[number] = mean if gradient is None else mean.add_(gradient, alpha=part)
             elif gradient is not None:
                 self._means[number] = gradient if part == 1 else gradient * part
+
+    @property
+    def exist(self) -> bool:
+        return any(mean is not None for mean in self._means)
 
     def assign(self) -> None:
         for parameter, mean in zip(self._parameters, self._means):
