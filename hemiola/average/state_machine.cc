@@ -30,13 +30,28 @@ AverageStateMachine::AverageStateMachine(ReplicaSet& replicas, bool membership_c
     : replicas_(replicas),
       replica_group_(replicas),
       streams_(replicas.place().parties(), 0, Kind::average_acked),
-      strategy_(make_strategy(replica_group_)),
-      mean_(replicas.place(), kMeanLane, replicas.layout().values()) {
+      mean_(replicas.place(), kLaneOfMean, replicas.values(), nullptr, 0,
+            replicas.options().chunking.values) {
+  if (replicas.is_borrowed()) {
+    require_codec_fits(replicas.options().rule, replicas.options().codec);
+    mean_in_place_.emplace(replicas, membership_changed);
+    return;
+  }
+  strategy_ = make_strategy(replica_group_);
   if (membership_changed) at_start_.emplace(replicas_);
 }
 
 void AverageStateMachine::prepare_handover() {
-  if (at_start_ && !ready_) return;  // unchanged since the last membership change
+  if (!strategy_ || (at_start_ && !ready_)) return;  // unchanged since the last membership change
+  if (replicas_.is_borrowed()) {
+    for (const WorkerId w : replica_group_.local()) {
+      replica_group_.fold_in_mass(w, strategy_->mass(w));
+    }
+    return;
+  }
+  for (const WorkerId w : replica_group_.local()) {
+    if (!replica_group_.state(w).has_all_changes()) replicas_.of(w).collect_changes();
+  }
   strategy_->prepare_handover();
   for (const WorkerId w : replica_group_.local()) {
     replica_group_.update_rows(w, strategy_->mass(w));
@@ -55,7 +70,7 @@ void AverageStateMachine::end_of_mean_at_start(Outbox& out) {
   at_start_->give_to_replicas();
   const std::span<const float> mean = at_start_->mean();
   unpack(replicas_.layout(), mean, replicas_.mean());
-  if (!replicas_.common_start().empty()) replicas_.set_common_start(mean);
+  replicas_.set_common_start(mean);
   strategy_ = make_strategy(replica_group_);
   out.notify(StateReady{StateMachineId::average});
 }
@@ -82,8 +97,11 @@ void AverageStateMachine::handle(Event& event, Instant now, Outbox& out) {
   } else if (auto* arrived = std::get_if<MessageArrived>(&event)) {
     on_message(arrived->envelope, now, out);
   } else if (auto* fired = std::get_if<TimerFired>(&event)) {
-    fired->tag == kWarningTag ? warn_of_long_waits(now, out)
-                              : strategy_->on_timer(fired->tag, now, out);
+    if (fired->tag == kWarningTag) {
+      warn_of_long_waits(now, out);
+    } else if (strategy_) {
+      strategy_->on_timer(fired->tag, now, out);
+    }
   } else if (std::holds_alternative<Notice>(event)) {
     const auto& notice = std::get<Notice>(event);
     if (std::holds_alternative<JobStarted>(notice) && !warning_timer_set_) {
@@ -93,6 +111,7 @@ void AverageStateMachine::handle(Event& event, Instant now, Outbox& out) {
     if (std::holds_alternative<Connected>(notice)) get_ready(out);
     return;
   }
+  if (!strategy_) return;
   if (merging_all_ && strategy_->has_merged()) end_merge(out);
   announce_idle(out);
 }
@@ -101,18 +120,10 @@ void AverageStateMachine::on_call(AverageCall& call, Instant now, Outbox& out) {
   const WorkerId worker = call.worker;
   ReplicaGroup::State& state = replica_group_.state(worker);
   state.since = state.warned_at = now;
+  if (!strategy_ && call.op != AverageOp::mean) return out.complete(call);
   switch (call.op) {
     case AverageOp::step:
-      state.step = static_cast<StepCall*>(&call);
-      state.step->delay = state.changes;
-      if (mixes_during_steps(replica_group_.options().rule)) {
-        replicas_.of(worker).collect_changes(
-            strategy_->step_weight(worker) *
-            replica_group_.options().delay.weight(state.changes, strategy_->expected_delay()));
-        require_finite(replica_group_.values(worker));
-      }
-      strategy_->stepped(worker, now, out);
-      return;
+      return on_step(static_cast<StepCall&>(call), now, out);
     case AverageOp::idle:
       state.idle = static_cast<IdleCall*>(&call);
       state.idle_announced = false;
@@ -131,6 +142,22 @@ void AverageStateMachine::on_call(AverageCall& call, Instant now, Outbox& out) {
       out.complete(call);
       return;
   }
+}
+
+// A weight belongs to one step, so with weights each step must be collected by itself.
+void AverageStateMachine::on_step(StepCall& call, Instant now, Outbox& out) {
+  const WorkerId worker = call.worker;
+  const DelayRule& delay = replica_group_.options().delay;
+  ReplicaGroup::State& state = replica_group_.state(worker);
+  state.step = &call;
+  call.delay = state.changes;
+  state.is_collected = strategy_->needs_values(worker) || state.changes > 0 || delay != DelayRule{};
+  if (state.is_collected) {
+    replicas_.of(worker).collect_changes(strategy_->step_weight(worker) *
+                                         delay.weight(state.changes, strategy_->expected_delay()));
+    require_finite(replica_group_.values(worker));
+  }
+  strategy_->stepped(worker, now, out);
 }
 
 // A new strategy may use the values of the node's first worker as a reference, which must be equal
@@ -156,15 +183,20 @@ void AverageStateMachine::on_message(const Envelope& message, Instant now, Outbo
     const bool chunk = message.kind == Kind::chunk_part || message.kind == Kind::chunk_mean;
     Reader reader(message.body);
     const uint32_t lane = chunk ? reader.get<ChunkHead>().lane : 0;
-    if (chunk && lane == MeanAtStart::kLane) {
+    if (chunk && lane == kLaneOfMeanAtStart) {
       if (at_start_ && at_start_->on_message(message, out)) end_of_mean_at_start(out);
       return;
     }
     if (message.from.value >= replica_group_.place().nodes) return;
-    if (chunk && lane == kMeanLane) {
+    if (chunk && mean_in_place_ && MeanInPlace::uses(lane)) {
+      if (mean_in_place_->on_message(lane, message, out)) end_mean_in_place(out);
+      return;
+    }
+    if (chunk && lane == kLaneOfMean) {
       if (mean_.on_message(message, out)) end_mean(out);
       return;
     }
+    if (!strategy_) refuse("an exchange before the first mean");
     strategy_->on_message(message, now, out);
   } catch (const std::runtime_error& e) {
     out.log(Level::warning,
@@ -224,6 +256,7 @@ void AverageStateMachine::try_mean(Outbox& out) {
   for (const WorkerId w : replica_group_.local()) {
     if (!replica_group_.state(w).mean) return;
   }
+  if (mean_in_place_) return begin_mean_in_place(out);
   merging_all_ = strategy_->merge_all(out);
   if (merging_all_) return;
   double weight = 0;
@@ -233,6 +266,36 @@ void AverageStateMachine::try_mean(Outbox& out) {
     weight += strategy_->mass(w);
   }
   if (mean_.begin(sum_, weight, out)) end_mean(out);
+}
+
+// With a strategy, the workers come from an IdleCall, which has collected their changes.
+void AverageStateMachine::begin_mean_in_place(Outbox& out) {
+  const bool are_equal = replica_group_.state(replica_group_.local()[0]).mean->are_equal;
+  std::vector<MeanInPlace::Part> parts;
+  for (const WorkerId w : replica_group_.local()) {
+    Replica& replica = replicas_.of(w);
+    if (!strategy_ && !are_equal) {
+      if (replica.has_started()) replica.collect_changes();
+      replica.has_started() ? replica.update_rows() : replica.start_from_rows();
+    }
+    const double mass = strategy_ ? strategy_->mass(w) : 1;
+    parts.push_back({&replica, replica_group_.state(w).mean->has_model ? mass : 0});
+  }
+  if (mean_in_place_->begin(std::move(parts), are_equal, out)) end_mean_in_place(out);
+}
+
+void AverageStateMachine::end_mean_in_place(Outbox& out) {
+  if (strategy_) {
+    strategy_->continue_from_mean();
+  } else {
+    replicas_.set_common_start(replica_group_.values(replica_group_.local()[0]));
+    strategy_ = make_strategy(replica_group_);
+  }
+  for (const WorkerId w : replica_group_.local()) {
+    MeanCall& call = *std::exchange(replica_group_.state(w).mean, nullptr);
+    call.reasons = strategy_->reasons();
+    out.complete(call);
+  }
 }
 
 void AverageStateMachine::end_merge(Outbox& out) {

@@ -17,6 +17,11 @@
 // joined start from that mean. Under schemes that keep all replicas equal, every node starts from
 // it, because the interrupted round may have reached only some of them. Under the other schemes the
 // replicas stay as they are unless a node leaves (schemes/mean_at_start.h).
+//
+// Replicas that are borrowed from the user's program cannot be read at that moment, because the
+// program may be computing in them. For these, a new state machine starts without a strategy: steps
+// exchange nothing, and an IdleCall completes at once. The first MeanCall makes the replicas equal
+// (schemes/mean_in_place.h), and then the strategy begins.
 #pragma once
 
 #include <map>
@@ -28,6 +33,7 @@
 
 #include "hemiola/average/replicas/strategy.h"
 #include "hemiola/average/schemes/mean_at_start.h"
+#include "hemiola/average/schemes/mean_in_place.h"
 #include "hemiola/average/schemes/reduction.h"
 #include "hemiola/core/streams.h"
 
@@ -58,11 +64,10 @@ class AverageStateMachine : public StateMachine {
   // A worker that waits this long causes a warning. kWarningTag identifies the timer for that.
   static constexpr Duration kLongWait = seconds(10);
   static constexpr uint64_t kWarningTag = 0;
-  // Distinguishes the messages of mean_ from those of other all-reduce operations.
-  static constexpr uint32_t kMeanLane = 1;
 
   void handle(Event& event, Instant now, Outbox& out);
   void on_call(AverageCall& call, Instant now, Outbox& out);
+  void on_step(StepCall& call, Instant now, Outbox& out);
   void on_message(const Envelope& message, Instant now, Outbox& out);
   void on_idle(const Envelope& message);
   void announce_idle(Outbox& out);
@@ -75,17 +80,21 @@ class AverageStateMachine : public StateMachine {
   // These complete the workers' MeanCalls: after mean_, or after Strategy::merge_all().
   void end_mean(Outbox& out);
   void end_merge(Outbox& out);
+  // The same two stages for borrowed replicas.
+  void begin_mean_in_place(Outbox& out);
+  void end_mean_in_place(Outbox& out);
   void warn_of_long_waits(Instant now, Outbox& out);
 
   ReplicaSet& replicas_;
   // The workers of the job, as the strategy sees them.
   ReplicaGroup replica_group_;
   Streams streams_;
-  std::unique_ptr<Strategy> strategy_;
+  std::unique_ptr<Strategy> strategy_;  // null until borrowed replicas have had their first mean
   // The all-reduce that computes the exact mean.
   Reduction mean_;
-  std::optional<MeanAtStart> at_start_;  // only after a membership change
-  std::vector<float> sum_;               // the buffer of mean_
+  std::optional<MeanInPlace> mean_in_place_;  // takes the place of mean_ for borrowed replicas
+  std::optional<MeanAtStart> at_start_;       // only after a membership change
+  std::vector<float> sum_;                    // the buffer of mean_
   uint32_t pass_ = 0;
   std::map<uint32_t, std::set<WorkerId>> idle_workers_;  // the workers known to be idle, by pass
   bool warning_timer_set_ = false;

@@ -161,10 +161,12 @@ void EngineSettings::apply(const WrittenSettings& written, Settings& all) {
 }
 
 void EngineSettings::complete(const Workload& workload) {
-  hemiola::complete(config_->sync, {.workload = workload,
-                                    .nodes = nodes(),
-                                    .may_lose = survives(),
-                                    .asks_for_tables = asks_for_tables(named(), workload)});
+  hemiola::complete(config_->sync,
+                    {.workload = workload,
+                     .nodes = nodes(),
+                     .may_lose = survives(),
+                     .asks_for_tables = asks_for_tables(named(), workload),
+                     .is_given = [this](std::string_view key) { return has_named(key); }});
   refuse_tls_without_etcd(config_->connections.etcd);
   refuse_two_stores(config_->connections);
 }
@@ -202,7 +204,7 @@ bool EngineSettings::merges() const {
 }
 
 bool EngineSettings::has_outer_optimizer() const {
-  return averages() && config_->sync.scheme->average->kind == AverageRule::Kind::outer;
+  return averages() && config_->sync.scheme->average->has_outer_optimizer();
 }
 
 std::string EngineSettings::text(std::string_view key) const { return config_->text(key); }

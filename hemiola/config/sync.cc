@@ -80,6 +80,9 @@ void complete_average(SyncOptions& o, const SyncContext& context) {
         "fastest node decides; write sync.scheme = \"local(64)\"");
   }
   o.average.rule = *o.scheme->average;
+  if (o.average.rule.kind == AverageRule::Kind::diloco) {
+    use_diloco_defaults(o.average, context.is_given);
+  }
   o.average.idle_workers_count = context.workload.is_dense;
   if (!o.average.topology.empty()) parse_topology(o.average.topology);
   if (o.updates == Updates::chosen) o.updates = Updates::lockfree;
@@ -152,8 +155,9 @@ void declare(Settings& s, SyncOptions& o) {
   const char* const tables = "sync.scheme=shared|bsp|ssp|essp|async";
   s.add("sync.scheme", o.scheme, parse_scheme,
         "how workers synchronise. Rows in tables: shared (one node), bsp, bsp strict, ssp(S), "
-        "essp(S), async. Averaged replicas: merge, allreduce, local(H), outer(H), groups(M, S), "
-        "gossip, pushsum, consensus, backup_workers. Partitions that move between nodes: rotate");
+        "essp(S), async. Averaged replicas: merge, allreduce, local(H), outer(H), diloco, "
+        "groups(M, S), gossip, pushsum, consensus, backup_workers. Partitions that move between "
+        "nodes: rotate");
   s.add("sync.strict", o.strict, "deterministic mode: two runs give the same result bit by bit")
       .only("sync.scheme=bsp|allreduce|local|outer");
   s.add("sync.updates", o.updates, {{"exact", Updates::exact}, {"lockfree", Updates::lockfree}},
@@ -180,8 +184,7 @@ void declare(Settings& s, SyncOptions& o) {
   s.add("sync.cache_mb", o.cache_mb,
         "memory of each node for copies of other nodes' rows; the rows of the current step may "
         "exceed it")
-      .from(0, 1e7)
-      .only(tables);
+      .from(0, 1e7);
   s.add("sync.compress", o.average.codec, parse_codec,
         "codec for messages between nodes: none, bf16, quantise(2|4|8); for replicas also "
         "topk(SHARE), sign, lowrank(R)");

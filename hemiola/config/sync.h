@@ -6,6 +6,7 @@
 // rest and refuses combinations that cannot work.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -59,6 +60,8 @@ struct SyncContext {
   uint32_t nodes = 1;
   bool may_lose = false;         // nodes may be lost or join while the job runs
   bool asks_for_tables = false;  // the user has written a setting that only tables have
+  // Whether the user has written the setting with this key.
+  std::function<bool(std::string_view)> is_given = [](std::string_view) { return false; };
 };
 
 // Whether the setting with this key applies only to schemes that share rows of tables instead of

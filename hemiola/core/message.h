@@ -15,7 +15,7 @@ namespace hemiola {
 
 // Increase this whenever the layout or the meaning of anything that is sent between nodes changes.
 // Nodes with different versions refuse each other and name both versions.
-inline constexpr uint16_t kWireVersion = 21;
+inline constexpr uint16_t kWireVersion = 22;
 
 // The state machine that a message, a timer or a call is for. It is the upper byte of a Kind.
 enum class StateMachineId : uint8_t {
@@ -57,6 +57,7 @@ enum class Kind : uint16_t {
   chunk_part = 0x0302,
   chunk_mean = 0x0303,
   average_acked = 0x0305,
+  chunk_taken = 0x0306,
   mix = 0x0310,
   skip = 0x0311,
   done = 0x0312,
@@ -103,6 +104,8 @@ enum class Kind : uint16_t {
   state_chunk = 0x0531,
   state_chunk_received = 0x0532,
   state_received = 0x0533,
+  local_step_begun = 0x0540,
+  local_step_plan = 0x0541,
 };
 
 constexpr StateMachineId machine_of(Kind kind) {

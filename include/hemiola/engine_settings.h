@@ -90,7 +90,7 @@ class EngineSettings {
   bool shares_memory() const;        // "shared": one node, whose workers update the same rows
   bool averages() const;             // the scheme combines whole replicas instead of rows
   bool merges() const;               // "merge": one replica per node, whose changes are merged
-  bool has_outer_optimizer() const;  // "outer(H)": DiLoCo with H local steps
+  bool has_outer_optimizer() const;  // "outer(H)" or "diloco"
   bool rotates() const;              // partitions of rows move to the node that works on them
   bool strict() const;               // two runs give the same result bit by bit
   // The memory that each node needs for its replicas of a model; 0 unless averages().

@@ -41,8 +41,16 @@ struct IdleCall : AverageCall {
 // Posted by all workers of the job after a pass. Completes when the exact mean of all replicas is
 // in ReplicaSet::mean() on every node; the replicas do not change. Under the scheme `merge`
 // (schemes/merging.h), the nodes instead combine their changes to all rows once more.
+//
+// Borrowed replicas (replica.h) are replaced by their mean, and the call has no other result than
+// `reasons`. No worker may take a step until the calls of all workers have completed.
 struct MeanCall : AverageCall {
   MeanCall() : AverageCall(AverageOp::mean) {}
+  // In, for borrowed replicas: whether those of all workers are equal already, so that they need
+  // not be sent, and whether this worker's counts. That of a worker that has just joined does not.
+  bool are_equal = false;
+  bool has_model = true;
+
   double distance2 = 0;      // out: |this worker's replica - mean|^2
   double norm2 = 0;          // out: |mean|^2
   uint64_t fingerprint = 0;  // out: hash of this worker's replica

@@ -64,6 +64,15 @@ struct IdleHead {
   WorkerId worker;
 };
 
+// The all-reduces that can run at the same time.
+enum Lane : uint32_t {
+  kLaneOfRounds,         // the rounds of the scheme
+  kLaneOfMean,           // the exact mean after a pass
+  kLaneOfMeanAtStart,    // the mean after the set of nodes has changed
+  kLaneOfStatistics,     // these two accompany the exact mean of borrowed replicas
+  kLaneOfOuterMomentum,  // (schemes/mean_in_place.h)
+};
+
 // Kind::chunk_part: in an all-reduce (schemes/reduction.h), a node's contribution to one chunk of
 // the vector, sent to the node that adds up that chunk (its owner). It has no floats if its weight
 // is 0.
@@ -72,8 +81,8 @@ struct ChunkHead {
   uint32_t lane = 0;   // distinguishes concurrent all-reduces
   uint32_t round = 0;  // numbers the successive all-reduces of a lane
   uint32_t chunk = 0;
-  uint32_t zero = 0;  // padding
-  double weight = 0;  // of the node in chunk_part, and of all nodes together in chunk_mean
+  uint32_t worker = 0;  // under diloco, where each worker sends a part of its own
+  double weight = 0;    // of the node in chunk_part, and of all nodes together in chunk_mean
 };
 
 // The header of a message between two workers, as in schemes/gossip.h and

@@ -8,12 +8,23 @@ void declare(Settings& s, AverageOptions& o) {
         "complete, star, tree, expander(D), file(PATH)")
       .automatic()
       .only("sync.scheme=gossip|pushsum|consensus|backup_workers|groups");
-  s.add("sync.outer_rate", o.outer_rate, "learning rate of the outer optimiser")
+  s.add("sync.outer_rate", o.outer_rate, "learning rate of the outer optimiser; 1 under diloco")
       .from(0, 10)
-      .only("sync.scheme=outer");
-  s.add("sync.outer_momentum", o.outer_momentum, "momentum of the outer optimiser")
+      .only("sync.scheme=outer|diloco");
+  s.add("sync.outer_momentum", o.outer_momentum,
+        "momentum of the outer optimiser; 0.5 under diloco")
       .from(0, 0.9999)
-      .only("sync.scheme=outer");
+      .only("sync.scheme=outer|diloco");
+  s.add("sync.weights", o.equal_weights, {{"examples", false}, {"equal", true}},
+        "weight of a worker's change in a round; equal is for data that differ between nodes")
+      .only("sync.scheme=diloco");
+  s.add("sync.warm_start", o.warm_start,
+        "share of a PyTorch training that is done in exact steps before the local steps begin")
+      .from(0, 1)
+      .only("sync.scheme=diloco");
+  s.add("sync.warm_start_limit", o.warm_start_limit, "the most steps of the warm start")
+      .from(0)
+      .only("sync.scheme=diloco");
   s.add("sync.trade_every", o.group_trade_every,
         "rounds of a group between two exchanges with another group; 0: never")
       .from(0, 1e6)
@@ -29,6 +40,12 @@ void declare(Settings& s, AverageOptions& o) {
        "train.delay", o.delay, parse_delay,
        "weight of a step computed on old values: fixed, adaptive (1 / delay), drop(R) (0 beyond R)")
       .only("sync.scheme=gossip|pushsum|groups");
+}
+
+void use_diloco_defaults(AverageOptions& o, const std::function<bool(std::string_view)>& is_given) {
+  if (!is_given("sync.compress")) o.codec = "quantise(4)";
+  if (!is_given("sync.outer_rate")) o.outer_rate = 1;
+  if (!is_given("sync.outer_momentum")) o.outer_momentum = 0.5;
 }
 
 }  // namespace hemiola

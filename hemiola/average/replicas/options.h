@@ -2,7 +2,10 @@
 // model and average them. All nodes must use the same settings.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
+#include <functional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -27,6 +30,21 @@ enum class AverageSabotage : uint8_t {
   bare_quotient,   // pushsum: a worker's model is its values / mass, however small its mass
   answers_twice,   // gossip: an answer that arrives twice is added twice
   model_to_all,    // groups: a group's mean overwrites the values of late members too
+  drops_progress,  // diloco: a round's result overwrites the steps made since the round began
+};
+
+// A model of any size is exchanged in chunks, of which only a window is in flight on a link, so
+// that the buffers do not grow with the model. Tests make both numbers small.
+struct Chunking {
+  size_t values = size_t{32} << 10;  // in a chunk
+  uint32_t window = 16;              // chunks
+
+  // Of a vector with `size` values. Only the last chunk may be shorter than the others.
+  uint32_t count(size_t size) const { return static_cast<uint32_t>((size + values - 1) / values); }
+  template <class T>
+  std::span<T> chunk_of(std::span<T> vector, uint32_t chunk) const {
+    return vector.subspan(chunk * values, std::min(values, vector.size() - chunk * values));
+  }
 };
 
 struct AverageOptions {
@@ -39,12 +57,22 @@ struct AverageOptions {
   uint64_t seed = 1;
 
   CodecRule codec;
+  Chunking chunking;
 
   // A comment that begins with the name of a scheme (rule.h) applies only to that scheme.
 
-  // outer: learning rate and momentum of the outer optimiser (Nesterov's).
+  // outer, diloco: learning rate and momentum of the outer optimiser (Nesterov's). These are the
+  // defaults of outer; see use_diloco_defaults().
   double outer_rate = 0.7;
   double outer_momentum = 0.9;
+
+  // diloco: whether the changes of all workers have the same weight, instead of weights in
+  // proportion to the examples that they have trained on.
+  bool equal_weights = false;
+  // diloco: the share of a training that is done in exact steps before the local steps begin, and
+  // the most steps that this may be. It applies to programs that use hemiola/exact_steps.h.
+  double warm_start = 0.1;
+  uint32_t warm_start_limit = 1000;
 
   // groups: how often a group averages with another group (0: never), and how often the workers
   // report their speeds so that they can be regrouped (0: the groups are fixed). Both are counted
@@ -80,5 +108,9 @@ struct AverageOptions {
 // Declares the settings of averaging. The scheme, the codec and the seed are declared by the
 // caller.
 void declare(Settings& s, AverageOptions& o);
+
+// The scheme diloco has its own defaults for the codec and the outer optimiser. `is_given` says
+// whether the user has written the setting with a key.
+void use_diloco_defaults(AverageOptions& o, const std::function<bool(std::string_view)>& is_given);
 
 }  // namespace hemiola

@@ -41,18 +41,41 @@ void ReplicaLayout::initialise(float* replica) const {
 }
 
 Replica::Replica(const ReplicaLayout& layout, bool floating)
-    : layout_(layout), rows_(layout.floats()) {
+    : layout_(&layout), rows_(layout.floats()) {
   layout.initialise(rows_.data());
-  if (!floating && layout.plain()) {
-    values_ = {rows_.data(), layout.values()};
-    return;
+  allocate_values(layout.values(), layout.plain() ? rows_.data() : nullptr, floating);
+  start_from_rows();
+}
+
+Replica::Replica(BorrowedMemory memory, bool floating) : borrowed_(std::move(memory)) {
+  const auto& arrays = borrowed_.parameters;
+  size_t count = 0;
+  for (const std::span<float> array : arrays) count += array.size();
+  allocate_values(count, arrays.size() == 1 ? arrays[0].data() : nullptr, floating);
+}
+
+void Replica::allocate_values(size_t count, float* contiguous, bool floating) {
+  if (floating) base_ = Arena<float>(count);
+  if (floating || !contiguous) own_values_ = Arena<float>(count);
+  values_ = {own_values_.size() > 0 ? own_values_.data() : contiguous, count};
+}
+
+template <class F>
+void Replica::for_each_run(F&& f) const {
+  if (layout_) return layout_->for_each_run(rows_.data(), f);
+  size_t at = 0;
+  for (const std::span<float> array : borrowed_.parameters) {
+    f(array.data(), at, array.size());
+    at += array.size();
   }
-  own_values_ = Arena<float>(layout.values());
-  if (floating) base_ = Arena<float>(layout.values());
-  values_ = {own_values_.data(), layout.values()};
-  layout_.for_each_run(rows_.data(), [&](const float* row, size_t at, size_t n) {
+}
+
+void Replica::start_from_rows() {
+  has_started_ = true;
+  if (own_values_.size() == 0) return;
+  for_each_run([&](const float* row, size_t at, size_t n) {
     vec().copy(&values_[at], row, n);
-    if (floating) vec().copy(base_.data() + at, row, n);
+    if (base_.size() > 0) vec().copy(base_.data() + at, row, n);
   });
 }
 
@@ -60,7 +83,7 @@ void Replica::collect_changes(float times) {
   if (own_values_.size() == 0) return;
   const VecKernels& kernels = vec();
   const bool floating = base_.size() > 0;
-  layout_.for_each_run(rows_.data(), [&](const float* row, size_t at, size_t n) {
+  for_each_run([&](const float* row, size_t at, size_t n) {
     if (!floating) {
       kernels.copy(&values_[at], row, n);
       return;
@@ -75,7 +98,7 @@ void Replica::update_rows(float scale, float own) {
   if (own_values_.size() == 0) return;
   const VecKernels& kernels = vec();
   const bool floating = base_.size() > 0;
-  layout_.for_each_run(rows_.data(), [&](float* row, size_t at, size_t n) {
+  for_each_run([&](float* row, size_t at, size_t n) {
     const float* value = &values_[at];
     if (scale == 1 && own == 0) {
       kernels.copy(row, value, n);
@@ -87,25 +110,48 @@ void Replica::update_rows(float scale, float own) {
   });
 }
 
-uint64_t fingerprint_of(std::span<const float> values) { return hash_bytes(std::as_bytes(values)); }
-
-bool mixes_during_steps(const AverageRule& rule) {
-  using Rule = AverageRule::Kind;
-  return rule.kind != Rule::allreduce && rule.kind != Rule::local && rule.kind != Rule::outer;
+void Replica::rescale_values(float scale, float own) {
+  if (scale == 1 && own == 0) return;
+  for (size_t i = 0; i < values_.size(); ++i) values_[i] = scale * values_[i] + own * base_[i];
 }
 
-bool has_momentum(const AverageRule& rule) { return rule.kind == AverageRule::Kind::outer; }
+uint64_t fingerprint_of(std::span<const float> values) { return hash_bytes(std::as_bytes(values)); }
+
+bool mixes_during_steps(const AverageOptions& options) {
+  using Rule = AverageRule::Kind;
+  const Rule kind = options.rule.kind;
+  // Under these two, a worker's values change only while it waits for its round.
+  if (kind == Rule::consensus || kind == Rule::backup) {
+    return options.correct_participation || options.sabotage == AverageSabotage::fastest_only;
+  }
+  return !options.rule.keeps_replicas_alike();
+}
 
 ReplicaSet::ReplicaSet(std::vector<TableSpec> tables, Place place, AverageOptions options)
     : place_(place), options_(std::move(options)), layout_(tables, shared()) {
   if (layout_.values() == 0) throw Error("a model without numbers cannot be averaged");
   if (shared()) check_merge_plan(options_.merge, layout_.tables());
   for (uint32_t w = 0; w < (shared() ? 1 : place_.workers_per_node); ++w) {
-    replicas_.push_back(std::make_unique<Replica>(layout_, mixes_during_steps(options_.rule)));
+    replicas_.push_back(std::make_unique<Replica>(layout_, mixes_during_steps(options_)));
   }
-  if (options_.codec != CodecRule::Kind::none) set_common_start(replicas_[0]->values());
+  set_common_start(replicas_[0]->values());
   mean_ = Arena<float>(layout_.floats());
   layout_.initialise(mean_.data());
+}
+
+ReplicaSet::ReplicaSet(std::vector<BorrowedMemory> memory, Place place, AverageOptions options)
+    : place_(place), options_(std::move(options)), layout_({}) {
+  HEMIOLA_CHECK(memory.size() == place_.workers_per_node && !shared());
+  for (BorrowedMemory& of_worker : memory) {
+    replicas_.push_back(
+        std::make_unique<Replica>(std::move(of_worker), mixes_during_steps(options_)));
+  }
+  if (values() == 0) throw Error("a model without parameters cannot be averaged");
+}
+
+void ReplicaSet::set_common_start(std::span<const float> values) {
+  if (options_.codec == CodecRule::Kind::none || options_.rule.keeps_replicas_alike()) return;
+  common_start_.assign(values.begin(), values.end());
 }
 
 }  // namespace hemiola

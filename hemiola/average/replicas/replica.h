@@ -2,11 +2,15 @@
 //
 // A worker wants its rows padded and next to their optimiser state, whereas an exchange with other
 // workers wants one flat vector without either. A replica therefore has two representations. The
-// worker trains in rows(), and the averaging schemes read and change only values().
+// worker trains in its *rows*, and the averaging schemes read and change only its *values*.
 // collect_changes() and update_rows() convert between them. Where the two layouts are equal and
 // nobody changes the values during a step, they are the same memory and nothing is copied.
 //
-// Thread safety: rows() belongs to the worker and everything else to the event loop.
+// The rows are either tables that the engine owns, or *borrowed* arrays of the user's program. The
+// program computes in borrowed rows whenever it is not in a call, also while the set of nodes
+// changes.
+//
+// Thread safety: the rows belong to the worker and everything else to the event loop.
 // collect_changes() and update_rows() are called while the worker is blocked in a call.
 #pragma once
 
@@ -76,14 +80,29 @@ class ReplicaLayout {
   size_t floats_ = 0, values_ = 0;
 };
 
+// The arrays in which one worker's program keeps its model.
+struct BorrowedMemory {
+  std::vector<std::span<float>> parameters;  // the rows of its replica
+  // Values that are not trained, such as the running variance of batch normalisation. They are only
+  // part of the exact mean, because compression or momentum could make them invalid.
+  std::vector<std::span<float>> statistics;
+};
+
 class Replica {
  public:
   // `floating` means that exchanges may change values() while the worker computes. The worker's
   // changes are then added to the values instead of replacing them.
   Replica(const ReplicaLayout& layout, bool floating);
+  // It does not touch `memory` until start_from_rows().
+  Replica(BorrowedMemory memory, bool floating);
 
-  float* rows() const { return rows_.data(); }
+  float* rows() const { return rows_.data(); }  // REQUIRES: it is not borrowed
   std::span<float> values() { return values_; }
+  std::span<const std::span<float>> statistics() const { return borrowed_.statistics; }
+
+  // Sets values() to the rows, and forgets what exchanges have added to them.
+  void start_from_rows();
+  bool has_started() const { return has_started_; }
 
   // Transfers the worker's changes since the last update_rows() to values(), multiplied by `times`.
   // REQUIRES: floating, or times == 1.
@@ -91,13 +110,23 @@ class Replica {
   // Sets the worker's model to scale * values() + own * (the model of the last update_rows()).
   // REQUIRES: floating, or the default arguments.
   void update_rows(float scale = 1, float own = 0);
+  // Sets values() to that same model. It does not touch the rows. REQUIRES: as above.
+  void rescale_values(float scale, float own);
 
  private:
-  const ReplicaLayout& layout_;
+  // `contiguous` are the rows if they have the layout of the values, and otherwise nullptr.
+  void allocate_values(size_t count, float* contiguous, bool floating);
+  // As ReplicaLayout::for_each_run(), for the rows of this replica.
+  template <class F>
+  void for_each_run(F&& f) const;
+
+  const ReplicaLayout* layout_ = nullptr;  // null if the rows are borrowed
   Arena<float> rows_;
+  BorrowedMemory borrowed_;
   Arena<float> own_values_;  // empty: values are the rows themselves
   Arena<float> base_;        // floating: what the worker got at the last update_rows()
   std::span<float> values_;
+  bool has_started_ = false;
 };
 
 // The replicas of one node's workers, and the mean over all workers of the job.
@@ -106,7 +135,11 @@ class ReplicaSet {
   // `place` holds this node's number and the numbers of nodes and workers. Throws Error for a model
   // that cannot be replicated.
   ReplicaSet(std::vector<TableSpec> tables, Place place, AverageOptions options);
+  // `memory` has one entry for each worker of this node. Such a set has no layout() and no mean().
+  ReplicaSet(std::vector<BorrowedMemory> memory, Place place, AverageOptions options);
 
+  bool is_borrowed() const { return layout_.tables().empty(); }
+  size_t values() const { return replicas_[0]->values().size(); }  // floats that are exchanged
   const Place& place() const { return place_; }
   const AverageOptions& options() const { return options_; }
   const ReplicaLayout& layout() const { return layout_; }
@@ -122,13 +155,12 @@ class ReplicaSet {
   // (schemes/link_copies.h). These are the first such values: the initial model, or the mean at the
   // last membership change.
   std::span<const float> common_start() const { return common_start_; }
-  void set_common_start(std::span<const float> values) {
-    common_start_.assign(values.begin(), values.end());
-  }
+  // Does nothing if the scheme does not need them.
+  void set_common_start(std::span<const float> values);
 
-  // The averaging scheme's momentum from before the last membership change, with one float for each
-  // value. Empty if there is none.
-  std::span<const float> momentum() const { return momentum_; }
+  // The momentum of the outer optimiser, with one float for each value. It is kept here so that it
+  // outlives a membership change. It is empty until a scheme that has momentum begins.
+  std::vector<float>& momentum() { return momentum_; }
   void set_momentum(std::span<const float> values) {
     momentum_.assign(values.begin(), values.end());
   }
@@ -159,9 +191,8 @@ class ReplicaSet {
 // A hash of the values' bits, by which nodes check that their replicas are equal.
 uint64_t fingerprint_of(std::span<const float> values);
 
-// Whether under this scheme exchanges change a worker's values while it computes.
-bool mixes_during_steps(const AverageRule& rule);
-// Whether the scheme has momentum that must survive a membership change.
-bool has_momentum(const AverageRule& rule);
+// Whether the replicas are floating (see Replica): exchanges change a worker's values while it
+// computes, or its steps are weighted.
+bool mixes_during_steps(const AverageOptions& options);
 
 }  // namespace hemiola

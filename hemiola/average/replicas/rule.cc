@@ -13,6 +13,8 @@ namespace {
 
 using Scheme = AverageRule::Kind;
 
+constexpr uint32_t kDefaultDilocoSteps = 30;
+
 struct Named {
   Scheme kind;
   std::string_view word;
@@ -24,7 +26,8 @@ constexpr std::array kNames = {
     Named{Scheme::local, "merge", "merge"},
     Named{Scheme::local, "local", "local(H), or merge"},
     Named{Scheme::outer, "outer", "outer(H)"},
-    Named{Scheme::groups, "groups", "groups(M) or groups(M, S) with 1 < S <= M"},
+    Named{Scheme::diloco, "diloco", "diloco or diloco(H)"},
+    Named{Scheme::groups, "groups", "groups, groups(M) or groups(M, S) with 1 < S <= M"},
     Named{Scheme::gossip, "gossip", "gossip or gossip(H)"},
     Named{Scheme::pushsum, "pushsum", "pushsum or pushsum(STEPS LATE)"},
     Named{Scheme::consensus, "consensus", "consensus"},
@@ -87,6 +90,9 @@ bool read_arguments(const std::vector<std::string_view>& arguments, AverageRule&
       return n == 1 && read_count(arguments[0], rule.every);
     case Scheme::outer:
       return n == 1 && read_count(arguments[0], rule.every);
+    case Scheme::diloco:
+      rule.every = kDefaultDilocoSteps;
+      [[fallthrough]];
     case Scheme::gossip:
       return n == 0 || (n == 1 && read_count(arguments[0], rule.every));
     case Scheme::pushsum:
@@ -94,7 +100,11 @@ bool read_arguments(const std::vector<std::string_view>& arguments, AverageRule&
     case Scheme::backup:
       return n == 0;
     case Scheme::groups:
-      if (n < 1 || n > 2 || !read_count(arguments[0], rule.members)) return false;
+      if (n == 0) {
+        rule.enough = rule.members - 1;  // so that a group does not wait for one slow member
+        return true;
+      }
+      if (n > 2 || !read_count(arguments[0], rule.members)) return false;
       rule.enough = rule.members;
       if (n == 2 && !read_count(arguments[1], rule.enough)) return false;
       return rule.enough <= rule.members && (rule.enough > 1 || rule.members == 1);
@@ -114,6 +124,7 @@ std::string AverageRule::name() const {
     case Scheme::local:
       return merges() ? "merge" : with(every);
     case Scheme::outer:
+    case Scheme::diloco:
       return with(every);
     case Scheme::gossip:
       return every == 1 ? text : with(every);
@@ -142,7 +153,7 @@ AverageRule parse_average(std::string_view text) {
   if (!named) {
     throw Error("\"" + std::string(text) +
                 "\" is no scheme of averaging; there are merge, allreduce, local(H), outer(H), "
-                "groups(M, S), gossip, pushsum, consensus and backup_workers");
+                "diloco, groups(M, S), gossip, pushsum, consensus and backup_workers");
   }
   AverageRule rule;
   rule.kind = named->kind;

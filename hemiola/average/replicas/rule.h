@@ -15,7 +15,8 @@ struct AverageRule {
   enum class Kind : uint8_t {
     allreduce,  // the exact mean of all workers, after every step
     local,      // the same after every `every` steps; for every = 0 see merges()
-    outer,      // the same, then an outer optimiser steps along the mean change (DiLoCo)
+    outer,      // the same, then an outer optimiser steps along the mean change
+    diloco,     // like outer, but nobody waits for a slow worker or for the exchange
     groups,     // groups of `members` take their mean when `enough` of them are ready; groups
                 // average with each other asynchronously (Yan and Shao 2015)
     gossip,     // two workers average when a step ends (AD-PSGD, Lian et al. 2018)
@@ -26,13 +27,20 @@ struct AverageRule {
   };
 
   Kind kind = Kind::allreduce;
-  uint32_t every = 1;    // local, outer, gossip: steps between two averages
+  uint32_t every = 1;    // local, outer, diloco, gossip: steps between two averages
   uint32_t members = 4;  // groups: the size of a group
   uint32_t enough = 4;   // groups: how many members must be ready
   uint32_t late = 4;     // pushsum: how many steps a message may be behind
 
   // The scheme `merge`: nodes combine their changes several times per epoch (schemes/merging.h).
   bool merges() const { return kind == Kind::local && every == 0; }
+
+  // Whether each round gives all replicas the same values, apart from steps that were made since.
+  bool keeps_replicas_alike() const {
+    return kind == Kind::allreduce || kind == Kind::local || has_outer_optimizer();
+  }
+  // Such an optimiser has momentum, which must survive a change of the set of nodes.
+  bool has_outer_optimizer() const { return kind == Kind::outer || kind == Kind::diloco; }
 
   std::string name() const;  // "allreduce", "local(8)", "groups(4, 3)", ...
   friend bool operator==(const AverageRule&, const AverageRule&) = default;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "hemiola/average/groups/groups.h"
+#include "hemiola/average/schemes/diloco.h"
 #include "hemiola/average/schemes/fastest_only.h"
 #include "hemiola/average/schemes/gossip.h"
 #include "hemiola/average/schemes/mean_rounds.h"
@@ -26,32 +27,35 @@ void ReplicaGroup::release(WorkerId worker, Outbox& out, double mass) {
   State& s = state(worker);
   HEMIOLA_CHECK(s.step);
   StepCall& call = *std::exchange(s.step, nullptr);
-  update_rows(worker, mass);
+  if (s.is_collected) update_rows(worker, mass);
   s.changes = 0;
   out.complete(call);
 }
 
-void ReplicaGroup::release_unchanged(WorkerId worker, Outbox& out) {
-  out.complete(*std::exchange(state(worker).step, nullptr));
+std::pair<float, float> ReplicaGroup::factors_for(double mass) const {
+  const bool bare = options().sabotage == AverageSabotage::bare_quotient;
+  const double whole = bare ? mass : std::max(mass, 1.0);
+  return {static_cast<float>(1 / whole), static_cast<float>((whole - mass) / whole)};
 }
 
 void ReplicaGroup::update_rows(WorkerId worker, double mass) {
-  const bool bare = options().sabotage == AverageSabotage::bare_quotient;
-  const double whole = bare ? mass : std::max(mass, 1.0);
-  replicas_.of(worker).update_rows(static_cast<float>(1 / whole),
-                                   static_cast<float>((whole - mass) / whole));
+  const auto [scale, own] = factors_for(mass);
+  replicas_.of(worker).update_rows(scale, own);
+}
+
+void ReplicaGroup::fold_in_mass(WorkerId worker, double mass) {
+  const auto [scale, own] = factors_for(mass);
+  replicas_.of(worker).rescale_values(scale, own);
 }
 
 void require_codec_fits(const AverageRule& rule, const CodecRule& codec) {
   using Rule = AverageRule::Kind;
-  const bool mean =
-      rule.kind == Rule::allreduce || rule.kind == Rule::local || rule.kind == Rule::outer;
   if (codec == CodecRule::Kind::none) return;
   if (rule.merges()) {
     throw Error("compress = \"" + codec.name() +
                 "\" needs a number of steps between two means: sync.scheme = \"local(64)\"");
   }
-  if (mean) return;
+  if (rule.keeps_replicas_alike()) return;
   const bool fine = codec == CodecRule::Kind::bf16 ||
                     (codec.kind == CodecRule::Kind::quantise && codec.bits >= 4);
   if (rule.kind == Rule::groups && !fine) {
@@ -75,6 +79,8 @@ std::unique_ptr<Strategy> make_strategy(ReplicaGroup& replica_group) {
     case Rule::allreduce:
     case Rule::outer:
       return std::make_unique<MeanRounds>(replica_group);
+    case Rule::diloco:
+      return std::make_unique<Diloco>(replica_group);
     case Rule::groups:
       return std::make_unique<GroupRounds>(replica_group);
     case Rule::gossip:

@@ -44,17 +44,20 @@ class ReplicaGroup {
   NodeId node_of(WorkerId worker) const { return place().node_of(worker); }
   // Workers of this node, in order.
   const std::vector<WorkerId>& local() const { return local_; }
-  size_t values() const { return replicas_.layout().values(); }  // floats in a replica
+  size_t values() const { return replicas_.values(); }  // floats in a replica
+  const Chunking& chunking() const { return options().chunking; }
   const ReplicaLayout& layout() const { return replicas_.layout(); }
   // This node's buffer for the mean of all replicas.
   float* mean() const { return replicas_.mean(); }
   // Values that all workers know: the initial ones, or the mean when the set of nodes last changed.
   std::span<const float> common_start() const { return replicas_.common_start(); }
 
-  // The momentum that the strategy saved before the membership (the set of nodes) last changed,
-  // averaged over all nodes. Empty if there is none; see has_momentum().
-  std::span<const float> momentum() const { return replicas_.momentum(); }
-  void save_momentum(std::span<const float> values) { replicas_.set_momentum(values); }
+  // The momentum of the outer optimiser, which starts as zeros. It is averaged over all nodes when
+  // the membership (the set of nodes) changes.
+  std::span<float> momentum() {
+    replicas_.momentum().resize(values());
+    return replicas_.momentum();
+  }
 
   // The following functions require a worker of this node.
   std::span<float> values(WorkerId worker) { return replicas_.of(worker).values(); }
@@ -71,17 +74,15 @@ class ReplicaGroup {
   void may_skip(WorkerId worker, uint64_t examples) { state(worker).step->may_skip = examples; }
 
   // Records that an exchange has changed the worker's values, which adds one to the delay of the
-  // step that it is computing (see Strategy::expected_delay()).
+  // step that it is computing (see Strategy::expected_delay()). The worker gets the changes when
+  // that step ends.
   void others_changed(WorkerId worker) { ++state(worker).changes; }
 
   // Lets the worker start its next step from the model values() / mass. Only push-sum has a mass (a
-  // weight that travels with the values) other than 1; see update_rows().
+  // weight that travels with the values) other than 1; see update_rows(). If the step's changes
+  // were not collected (Strategy::needs_values()), the worker continues with what it has trained.
   // REQUIRES: waits(worker).
   void release(WorkerId worker, Outbox& out, double mass = 1);
-  // Lets the worker continue with the model that it has trained, without copying values() into it.
-  // REQUIRES: the scheme never changes a worker's values while it computes (mixes_during_steps() is
-  // false).
-  void release_unchanged(WorkerId worker, Outbox& out);
 
  private:
   friend class AverageStateMachine;
@@ -91,10 +92,14 @@ class ReplicaGroup {
     StepCall* step = nullptr;
     IdleCall* idle = nullptr;
     MeanCall* mean = nullptr;
+    bool is_collected = false;    // the values have the changes of the step in `step`
     bool idle_announced = false;  // other nodes know that it is idle
     uint32_t changes = 0;         // exchanges since the worker was released
     Instant since;                // when the current call was posted
     Instant warned_at;
+
+    // Whether the values include everything that the worker has trained.
+    bool has_all_changes() const { return idle || (step && is_collected); }
   };
   State& state(WorkerId worker) { return states_[worker.value - local_[0].value]; }
   const State& state(WorkerId worker) const { return states_[worker.value - local_[0].value]; }
@@ -102,6 +107,10 @@ class ReplicaGroup {
   // Sets the worker's model to values() / mass. If the mass is below 1, the missing share is taken
   // from the worker's previous model instead, because the division would amplify its steps.
   void update_rows(WorkerId worker, double mass);
+  // Sets the values to that model instead, so that their mass is 1.
+  void fold_in_mass(WorkerId worker, double mass);
+  // The factors of the values and of the previous model in that model.
+  std::pair<float, float> factors_for(double mass) const;
 
   ReplicaSet& replicas_;
   std::vector<WorkerId> local_;
@@ -113,15 +122,18 @@ class Strategy {
   explicit Strategy(ReplicaGroup& replica_group) : replica_group_(replica_group) {}
   virtual ~Strategy() = default;
 
-  // The worker has finished a step and is blocked. If the scheme changes values while workers
-  // compute (mixes_during_steps()), the step's changes have been added to its values. Otherwise
-  // they are only in Replica::rows(), the memory in which it trains, until the strategy calls
-  // Replica::collect_changes().
+  // Whether stepped() will use the worker's values. If not, and if no exchange has changed them,
+  // the step's changes stay in the memory in which the worker trains, and nothing is copied.
+  virtual bool needs_values(WorkerId) const { return true; }
+  // The worker has finished a step and is blocked.
   virtual void stepped(WorkerId worker, Instant now, Outbox& out) = 0;
   // The worker has no steps left in this pass.
   virtual void became_idle(WorkerId worker, Instant now, Outbox& out) = 0;
   // All workers of the job are idle; the next pass begins.
   virtual void all_idle() {}
+  // The values of all workers have been replaced by their exact mean, while nothing was in flight.
+  // This happens only to borrowed replicas (replica.h).
+  virtual void continue_from_mean() {}
   // Under the scheme `merge` (schemes/merging.h), a pass ends with a round that combines the nodes'
   // changes to all rows, instead of with a mean. Begins that round and returns true; has_merged()
   // says when it is complete. All other schemes return false.
@@ -147,8 +159,8 @@ class Strategy {
   virtual std::string waits_for(WorkerId) const = 0;
 
   // The last call before the membership changes, while no worker runs. Adds the compression errors
-  // that have not been sent yet to the values, and stores in the ReplicaGroup what the next
-  // strategy needs.
+  // that have not been sent yet to the values. It is not called for borrowed replicas, in which the
+  // program may be computing.
   virtual void prepare_handover() {}
 
   // Lists the state that a checkpoint must hold in addition to the values. Called while all workers

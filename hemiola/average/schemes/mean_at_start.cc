@@ -17,11 +17,12 @@ Place everybody(const Place& place) {
 
 MeanAtStart::MeanAtStart(ReplicaSet& replicas)
     : replicas_(replicas),
-      all_alike_(!mixes_during_steps(replicas.options().rule)),
+      all_alike_(replicas.options().rule.keeps_replicas_alike()),
       sum_(keeps_mean()          ? 2 * values() + 1
            : averages_momentum() ? 2 * values()
                                  : values()),
-      reduction_(everybody(replicas.place()), kLane, sum_.size()) {}
+      reduction_(everybody(replicas.place()), kLaneOfMeanAtStart, sum_.size(), nullptr, 0,
+                 replicas.options().chunking.values) {}
 
 bool MeanAtStart::keeps_mean() const { return !all_alike_ && replicas_.place().leaving > 0; }
 

@@ -7,8 +7,10 @@
 //
 // Under the other schemes the replicas keep their differences. If a node leaves, each remaining
 // replica is shifted by the mean of all replicas minus the mean of the remaining ones, so that the
-// overall mean does not change. The scheme outer(H), which is DiLoCo with H local steps
-// (mean_rounds.h), has an outer optimiser, whose momentum is averaged as well.
+// overall mean does not change. The schemes outer(H) and diloco have an outer optimiser, whose
+// momentum is averaged as well.
+//
+// Replicas that are borrowed from the user's program use mean_in_place.h instead.
 #pragma once
 
 #include <span>
@@ -23,9 +25,6 @@ class MeanAtStart {
  public:
   // `replicas` may belong to a node that stays or leaves, and must outlive this object.
   explicit MeanAtStart(ReplicaSet& replicas);
-
-  // Distinguishes its messages from those of other all-reduces (reduction.h).
-  static constexpr uint32_t kLane = 2;
 
   // These append the messages to send to `out`, and return true once the mean is complete.
   bool begin(Outbox& out);
@@ -42,7 +41,7 @@ class MeanAtStart {
   size_t values() const { return replicas_.layout().values(); }
   // Whether the remaining replicas must be shifted, because they differ and a node leaves.
   bool keeps_mean() const;
-  bool averages_momentum() const { return has_momentum(replicas_.options().rule); }
+  bool averages_momentum() const { return replicas_.options().rule.has_outer_optimizer(); }
   template <class F>
   void each_replica(F&& f);
 

@@ -6,7 +6,6 @@
 #include <stdexcept>
 #include <utility>
 
-#include "hemiola/core/finite.h"
 #include "hemiola/kernels/vec.h"
 
 namespace hemiola {
@@ -24,12 +23,11 @@ std::unique_ptr<const Codec> codec_of(const ReplicaGroup& replica_group) {
 MeanRounds::MeanRounds(ReplicaGroup& replica_group)
     : Strategy(replica_group),
       codec_(codec_of(replica_group)),
-      reduction_(replica_group.place(), kLane, replica_group.values(), codec_.get(),
-                 replica_group.options().seed),
+      reduction_(replica_group.place(), kLaneOfRounds, replica_group.values(), codec_.get(),
+                 replica_group.options().seed, replica_group.chunking().values),
       steps_(replica_group.local().size()) {
   const bool outer = replica_group.options().rule.kind == AverageRule::Kind::outer;
-  if (outer) momentum_.assign(replica_group.momentum().begin(), replica_group.momentum().end());
-  if (outer) momentum_.resize(replica_group.values());
+  if (outer) momentum_ = replica_group.momentum();
   if (outer || codec_) {
     const auto start = replica_group.values(replica_group.local()[0]);
     reference_.assign(start.begin(), start.end());
@@ -37,13 +35,16 @@ MeanRounds::MeanRounds(ReplicaGroup& replica_group)
   if (replica_group.local().size() > 1 || !reference_.empty()) sum_.resize(replica_group.values());
 }
 
+bool MeanRounds::needs_values(WorkerId worker) const {
+  return steps_[worker.value - replica_group_.local()[0].value] + 1 >=
+         replica_group_.options().rule.every;
+}
+
 void MeanRounds::stepped(WorkerId worker, Instant, Outbox& out) {
   if (++steps(worker) < replica_group_.options().rule.every) {
-    replica_group_.release_unchanged(worker, out);
+    replica_group_.release(worker, out);
     return;
   }
-  replica_group_.replica(worker).collect_changes();
-  require_finite(replica_group_.values(worker));
   due_.push_back(worker);
   try_round(out);
 }
@@ -54,7 +55,7 @@ void MeanRounds::on_message(const Envelope& message, Instant, Outbox& out) {
   Reader reader(message.body);
   const uint32_t lane = reader.get<ChunkHead>().lane;
   if (!reader.ok()) throw std::runtime_error("an invalid chunk of a mean");
-  if (lane != kLane) throw std::runtime_error("a chunk of an unknown mean");
+  if (lane != kLaneOfRounds) throw std::runtime_error("a chunk of an unknown mean");
   if (reduction_.on_message(message, out)) end_round(out);
   try_round(out);
 }
@@ -123,8 +124,6 @@ void MeanRounds::step_outside(std::span<float> change) {
 }
 
 void MeanRounds::prepare_handover() {
-  for (const WorkerId w : replica_group_.local()) replica_group_.replica(w).collect_changes();
-  if (!momentum_.empty()) replica_group_.save_momentum(momentum_);
   std::vector<float> owed(replica_group_.values());
   if (!reduction_.drain_residual(owed)) return;
   const float share = 1.0f / static_cast<float>(replica_group_.local().size());
@@ -142,7 +141,7 @@ void MeanRounds::state(StateFields& fields) {
     steps(w) = static_cast<uint32_t>(done);
   }
   if (!reference_.empty()) fields.floats("reference", std::span(reference_));
-  if (!momentum_.empty()) fields.floats("momentum", std::span(momentum_));
+  if (!momentum_.empty()) fields.floats("momentum", momentum_);
 }
 
 std::string MeanRounds::waits_for(WorkerId) const {

@@ -22,11 +22,9 @@ namespace hemiola {
 // *idle* when it has run out of work.
 class MeanRounds final : public Strategy {
  public:
-  // Distinguishes its messages from those of other all-reduces.
-  static constexpr uint32_t kLane = 0;
-
   explicit MeanRounds(ReplicaGroup& replica_group);
 
+  bool needs_values(WorkerId worker) const override;
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
   void became_idle(WorkerId worker, Instant now, Outbox& out) override;
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
@@ -57,7 +55,7 @@ class MeanRounds final : public Strategy {
   std::vector<float> sum_;        // of the local workers' replicas, or of their changes
   std::span<float> part_;         // this node's contribution to the current all-reduce
   std::vector<float> reference_;  // the last mean, if changes are averaged
-  std::vector<float> momentum_;   // of the outer optimiser
+  std::span<float> momentum_;     // of the outer optimiser
 };
 
 }  // namespace hemiola

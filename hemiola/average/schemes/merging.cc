@@ -135,7 +135,7 @@ void Merging::stepped(WorkerId worker, Instant, Outbox& out) {
 
 void Merging::release(WorkerId worker, Outbox& out) {
   replica_group_.may_skip(worker, (share_ - done_) / replica_group_.local().size() / 2);
-  replica_group_.release_unchanged(worker, out);
+  replica_group_.release(worker, out);
 }
 
 // Nobody may change the rows while they are merged.

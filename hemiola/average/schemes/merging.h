@@ -45,6 +45,8 @@ class Merging final : public Strategy {
   // equals ReplicaSet::mean().
   explicit Merging(ReplicaGroup& replica_group);
 
+  // The workers of a node share one replica, in which the others may be computing.
+  bool needs_values(WorkerId) const override { return false; }
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
   void became_idle(WorkerId, Instant, Outbox& out) override { try_round(out); }
   bool merge_all(Outbox& out) override;

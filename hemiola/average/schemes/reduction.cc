@@ -56,12 +56,13 @@ void write_mean(std::span<const float* const> parts, float by, float* mean, floa
 }  // namespace
 
 Reduction::Reduction(const Place& place, uint32_t lane, size_t floats, const Codec* codec,
-                     uint64_t seed)
+                     uint64_t seed, size_t chunk_floats)
     : place_(place),
       lane_(lane),
       is_short_(
           floats < place.nodes ||
-          (codec ? floats <= kShortEncoded : floats * (std::max(place.nodes, 2u) - 1) <= kShort)),
+          (floats <= chunk_floats &&
+           (codec ? floats <= kShortEncoded : floats * (std::max(place.nodes, 2u) - 1) <= kShort))),
       ahead_(std::max<size_t>(
           1, kAheadBytes / (codec ? codec->bytes_for(kChunk) : kChunk * sizeof(float)))),
       codec_(is_short_ ? nullptr : codec),
@@ -83,8 +84,8 @@ Reduction::Reduction(const Place& place, uint32_t lane, size_t floats, const Cod
     for (uint32_t owner = 0; owner < place.nodes; ++owner) {
       blocks_[owner].first = static_cast<uint32_t>(chunks_.size());
       const size_t end = begin_of(owner + 1);
-      for (size_t at = begin_of(owner); at < end; at += kChunk) {
-        add(owner, at, std::min(kChunk, end - at));
+      for (size_t at = begin_of(owner); at < end; at += chunk_floats) {
+        add(owner, at, std::min(chunk_floats, end - at));
       }
       blocks_[owner].end = static_cast<uint32_t>(chunks_.size());
     }

@@ -26,6 +26,7 @@
 #include <vector>
 
 #include "hemiola/average/replicas/messages.h"
+#include "hemiola/average/replicas/options.h"
 #include "hemiola/codec/error_feedback.h"
 #include "hemiola/core/place.h"
 #include "hemiola/core/state_machine.h"
@@ -34,8 +35,8 @@ namespace hemiola {
 
 class Reduction {
  public:
-  static constexpr size_t kChunk = 32 << 10;        // floats
-  static constexpr size_t kAheadBytes = 256 << 10;  // the window, which holds at least one chunk
+  static constexpr size_t kChunk = Chunking{}.values;  // floats
+  static constexpr size_t kAheadBytes = 256 << 10;     // the window, which holds at least one chunk
   // A vector is short if a node sends at most kShort floats of it to all others together; with a
   // codec, if it has at most kShortEncoded floats.
   static constexpr size_t kShort = 24 << 10;
@@ -43,9 +44,9 @@ class Reduction {
 
   // `place` holds this node's number and the number of nodes. `lane` is a number in each message
   // that distinguishes reductions that run at the same time. `codec` must outlive this object, or
-  // be nullptr for plain floats.
+  // be nullptr for plain floats. `chunk_floats` is the number of floats in a message.
   Reduction(const Place& place, uint32_t lane, size_t floats, const Codec* codec = nullptr,
-            uint64_t seed = 0);
+            uint64_t seed = 0, size_t chunk_floats = kChunk);
 
   // Begins the next round with this node's part. The mean is the sum of all nodes' values divided
   // by the sum of their weights; values with weight 0 are ignored. The caller must not touch

@@ -1,0 +1,272 @@
+#include "hemiola/average/schemes/diloco.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <cmath>
+#include <utility>
+
+#include "hemiola/kernels/vec.h"
+
+namespace hemiola {
+namespace {
+
+// How many steps of the fastest worker a round waits for a contribution. A result that is five
+// steps late costs less than 1 % of the loss, and one that is a whole round late 5 % or more.
+constexpr double kGraceSteps = 5;
+
+ChunkHead head_of_chunk(const Bytes& message) { return Reader(message).get<ChunkHead>(); }
+
+}  // namespace
+
+Diloco::Diloco(ReplicaGroup& replica_group)
+    : Strategy(replica_group),
+      codec_(make_codec(replica_group.place().nodes > 1 ? replica_group.options().codec
+                                                        : CodecRule())),
+      chunks_(replica_group.chunking().count(replica_group.values())),
+      momentum_(replica_group.momentum()),
+      means_(chunks_) {
+  const auto start = replica_group.values(replica_group.local()[0]);
+  shared_.assign(start.begin(), start.end());
+  scratch_.resize(chunk_of(shared_, 0).size());
+  if (codec_->error_bound(scratch_.size()) > 0) {
+    residual_.resize((chunks_ + nodes() - 1) / nodes() * scratch_.size());
+  }
+  for (const WorkerId w : replica_group.local()) members_.push_back({.id = w});
+}
+
+bool Diloco::needs_values(WorkerId worker) const {
+  const Member& m = members_[worker.value - members_[0].id.value];
+  return m.steps + 1 >= replica_group_.options().rule.every || (is_open_ && !m.has_contributed) ||
+         !m.unapplied.empty() || m.is_outdated;
+}
+
+void Diloco::stepped(WorkerId worker, Instant now, Outbox& out) {
+  Member& m = member(worker);
+  ++m.steps;
+  m.examples += std::max<uint64_t>(replica_group_.examples(worker), 1);
+  advance(now, out);
+}
+
+void Diloco::became_idle(WorkerId, Instant now, Outbox& out) { advance(now, out); }
+
+void Diloco::advance(Instant now, Outbox& out) {
+  if (!last_opened_) last_opened_ = now;
+  for (Member& m : members_) {
+    if (is_blocked(m)) apply_means(m);
+  }
+  const auto waits_for_round = [&](const Member& m) {
+    return replica_group_.waits(m.id) && is_due(m);
+  };
+  if (!is_open_ && (begun_rounds_ > round_ || std::ranges::any_of(members_, waits_for_round))) {
+    open_round(now, out);
+  }
+  for (Member& m : members_) {
+    if (is_open_ && !m.has_contributed && is_blocked(m)) {
+      const auto examples = static_cast<double>(std::exchange(m.examples, 0));
+      contribute(m, replica_group_.options().equal_weights ? examples > 0 : examples, out);
+    }
+    if (replica_group_.waits(m.id) && !is_due(m)) replica_group_.release(m.id, out);
+  }
+}
+
+void Diloco::open_round(Instant now, Outbox& out) {
+  is_open_ = true;
+  has_mean_.assign(chunks_, false);
+  missing_means_ = chunks_;
+  for (Member& m : members_) {
+    m.steps = 0;
+    m.has_contributed = false;
+  }
+  if (begun_rounds_ == round_) {
+    ++begun_rounds_;
+    const Bytes body = std::move(Writer().put(round_)).take();
+    for (NodeId node{0}; node.value < nodes(); ++node.value) {
+      if (node != replica_group_.place().self) out.send(node, Kind::begin_round, body);
+    }
+  }
+  const double share = std::min(1.0, kGraceSteps / replica_group_.options().rule.every);
+  const Duration grace = seconds(share * (now - *last_opened_).seconds());
+  last_opened_ = now;
+  out.wake_at(StateMachineId::average, now + grace, round_ + 1);
+}
+
+// The round goes ahead without the workers that are still computing. The next means overwrite the
+// last ones, so a worker that has not applied those yet can no longer do so.
+void Diloco::on_timer(uint64_t tag, Instant, Outbox& out) {
+  if (!is_open_ || tag != round_ + 1) return;
+  for (Member& m : members_) {
+    if (m.has_contributed) continue;
+    m.is_outdated = m.is_outdated || !m.unapplied.empty();
+    m.unapplied.clear();
+    contribute(m, 0, out);
+    count_reason("a worker was too late for its round");
+  }
+}
+
+void Diloco::contribute(Member& m, double weight, Outbox& out) {
+  m.has_contributed = true;
+  m.parts.resize(chunks_);
+  for (uint32_t chunk = 0; chunk < chunks_; ++chunk) {
+    const std::span<const float> shared = chunk_of(shared_, chunk);
+    const auto change = std::span(scratch_).first(weight > 0 ? shared.size() : 0);
+    if (weight > 0) {
+      std::ranges::copy(chunk_of(replica_group_.values(m.id), chunk), change.begin());
+      vec().subtract(change.data(), shared.data(), change.size());
+    }
+    m.parts[chunk] = encode({kLaneOfRounds, round_, chunk, m.id.value, weight}, change);
+  }
+  // The window is a number of bytes, which the links to all owners share.
+  const size_t window_bytes = replica_group_.chunking().window * scratch_.size() * sizeof(float);
+  const size_t window = std::max<size_t>(
+      1, window_bytes / codec_->bytes_for(scratch_.size()) / std::max(nodes() - 1, 1u));
+  m.next_part.resize(nodes());
+  for (uint32_t i = 1; i <= nodes(); ++i) {
+    const NodeId owner{(replica_group_.place().self.value + i) % nodes()};
+    m.next_part[owner.value] = owner.value;
+    for (size_t sent = 0; sent < window; ++sent) send_next_part(m, owner, out);
+  }
+}
+
+void Diloco::send_next_part(Member& m, NodeId owner, Outbox& out) {
+  uint32_t& chunk = m.next_part[owner.value];
+  if (chunk >= chunks_) return;
+  out.send(owner, Kind::chunk_part, m.parts[chunk]);
+  chunk += nodes();
+}
+
+void Diloco::apply_means(Member& m) {
+  if (m.unapplied.empty() && !m.is_outdated) return;
+  const std::span<float> values = replica_group_.values(m.id);
+  const bool overwrites = replica_group_.options().sabotage == AverageSabotage::drops_progress;
+  if (m.is_outdated || overwrites) {
+    std::ranges::copy(shared_, values.begin());
+    m.examples = 0;
+  }
+  for (const uint32_t chunk : std::exchange(m.unapplied, {})) {
+    const Bytes part = std::exchange(m.parts[chunk], {});
+    if (m.is_outdated || overwrites) continue;
+    const std::span<float> own = chunk_of(values, chunk);
+    if (head_of_chunk(part).weight > 0) add_decoded(part, -1, own);
+    vec().add(own.data(), outer_step(chunk).data(), own.size());
+    if (members_.size() == 1) means_[chunk] = {};
+  }
+  m.is_outdated = false;
+}
+
+void Diloco::on_message(const Envelope& message, Instant now, Outbox& out) {
+  Reader reader(message.body);
+  if (message.kind == Kind::begin_round) {
+    const auto round = reader.get<uint32_t>();
+    if (!reader.finished() || round > round_ + 1) refuse("the beginning of a wrong round");
+    begun_rounds_ = std::max(begun_rounds_, round + 1);
+    return advance(now, out);
+  }
+  const auto head = reader.get<ChunkHead>();
+  const bool is_chunk = message.kind == Kind::chunk_part || message.kind == Kind::chunk_mean;
+  if (!is_chunk || !reader.ok() || head.lane != kLaneOfRounds || head.chunk >= chunks_ ||
+      !std::isfinite(head.weight) || head.weight < 0) {
+    refuse("an invalid chunk of a round");
+  }
+  message.kind == Kind::chunk_part ? on_part(head, message, out) : on_mean(head, message, out);
+  advance(now, out);
+}
+
+void Diloco::on_part(const ChunkHead& head, const Envelope& message, Outbox& out) {
+  const bool is_expected = owner_of(head.chunk) == replica_group_.place().self &&
+                           head.worker < replica_group_.size() &&
+                           replica_group_.node_of(WorkerId{head.worker}) == message.from &&
+                           (head.round == round_ || head.round == round_ + 1);
+  if (!is_expected) refuse("a part of a round that nobody waits for");
+  Gathered& gathered = gathered_[{head.round, head.chunk}];
+  gathered.by_worker.resize(replica_group_.size());
+  if (!gathered.by_worker[head.worker].empty()) refuse("a second part of one worker");
+  gathered.by_worker[head.worker] = message.body;
+  if (++gathered.count < replica_group_.size()) return;
+  send_mean(head.chunk, gathered, out);
+  gathered_.erase({head.round, head.chunk});
+}
+
+void Diloco::send_mean(uint32_t chunk, const Gathered& gathered, Outbox& out) {
+  double total_weight = 0;
+  for (const Bytes& part : gathered.by_worker) total_weight += head_of_chunk(part).weight;
+  const size_t size = chunk_of(shared_, chunk).size();
+  const std::span<float> mean =
+      residual_.empty() ? std::span(scratch_).first(size)
+                        : std::span(residual_).subspan(chunk / nodes() * scratch_.size(), size);
+  if (residual_.empty()) std::ranges::fill(mean, 0.0f);
+  for (const Bytes& part : gathered.by_worker) {
+    const double weight = head_of_chunk(part).weight;
+    if (weight > 0) add_decoded(part, static_cast<float>(weight / total_weight), mean);
+  }
+  const Bytes body = encode({kLaneOfRounds, round_, chunk, kNoWorker.value, total_weight}, mean);
+  if (!residual_.empty()) add_decoded(body, -1, mean);
+  for (uint32_t i = 1; i <= nodes(); ++i) {
+    out.send(NodeId{(replica_group_.place().self.value + i) % nodes()}, Kind::chunk_mean, body);
+  }
+}
+
+void Diloco::on_mean(const ChunkHead& head, const Envelope& message, Outbox& out) {
+  const auto has_contributed = [](const Member& m) { return m.has_contributed; };
+  if (!is_open_ || head.round != round_ || message.from != owner_of(head.chunk) ||
+      has_mean_[head.chunk] || !std::ranges::all_of(members_, has_contributed)) {
+    refuse("a mean that nobody waits for");
+  }
+  const std::span<float> momentum = chunk_of(momentum_, head.chunk);
+  const auto keep = static_cast<float>(replica_group_.options().outer_momentum);
+  for (float& value : momentum) value *= keep;
+  add_decoded(message.body, 1, momentum);
+  means_[head.chunk] = message.body;
+  const std::span<float> shared = chunk_of(shared_, head.chunk);
+  vec().add(shared.data(), outer_step(head.chunk).data(), shared.size());
+
+  has_mean_[head.chunk] = true;
+  for (Member& m : members_) {
+    m.unapplied.push_back(head.chunk);
+    send_next_part(m, message.from, out);
+  }
+  if (--missing_means_ > 0) return;
+  is_open_ = false;
+  ++round_;
+  count_reason("the fastest worker had taken its steps");
+}
+
+std::span<const float> Diloco::outer_step(uint32_t chunk) {
+  const auto rate = static_cast<float>(replica_group_.options().outer_rate);
+  const auto keep = static_cast<float>(replica_group_.options().outer_momentum);
+  const std::span<const float> momentum = chunk_of(momentum_, chunk);
+  const std::span<float> step = std::span(scratch_).first(momentum.size());
+  for (size_t i = 0; i < step.size(); ++i) step[i] = rate * keep * momentum[i];
+  add_decoded(means_[chunk], rate, step);
+  return step;
+}
+
+Bytes Diloco::encode(const ChunkHead& head, std::span<const float> values) {
+  Writer message(sizeof head + (values.empty() ? 0 : codec_->bytes_for(values.size())));
+  message.put(head);
+  Random random(mix(mix(replica_group_.options().seed, head.worker), head.round, head.chunk));
+  CodecMemory memory;
+  if (!values.empty()) encode_to(message, *codec_, values, memory, random);
+  return std::move(message).take();
+}
+
+void Diloco::add_decoded(const Bytes& message, float factor, std::span<float> sum) const {
+  const Refusal refusal =
+      codec_->decode_add(message.span().subspan(sizeof(ChunkHead)), factor, sum);
+  if (!refusal.empty()) refuse(refusal);
+}
+
+void Diloco::state(StateFields& fields) {
+  uint64_t round = round_;
+  fields.number("round", round);
+  begun_rounds_ = round_ = static_cast<uint32_t>(round);
+  for (Member& m : members_) {
+    fields.number(fmt::format("steps.{}", m.id.value), m.steps);
+    fields.number(fmt::format("examples.{}", m.id.value), m.examples);
+  }
+  fields.floats("reference", std::span(shared_));
+  fields.floats("momentum", momentum_);
+  if (!residual_.empty()) fields.floats("residual", std::span(residual_));
+}
+
+}  // namespace hemiola

@@ -1,0 +1,128 @@
+// The scheme diloco(H): local steps with an outer optimiser, for slow links and unequal machines.
+//
+// All nodes have the same *shared model*. Each worker trains its own copy (its replica), and in a
+// *round* sends its *change*, which is its replica minus the shared model. The weighted mean of the
+// changes is the gradient for one step of Nesterov momentum on the shared model (Douillard et al.:
+// DiLoCo, 2023). Three things make that fit real machines:
+//
+// - Nobody waits for a slow worker. A round opens when the fastest worker has taken H steps. Each
+//   other worker contributes when its current step ends, however few steps it has taken, and its
+//   change is weighted by its examples. If that takes longer than five steps of the fastest, the
+//   round goes ahead without it, and its change is left for the next round.
+// - Nobody waits for the link. The workers continue while the chunks of a round travel, and apply
+//   those that have arrived whenever a step ends (as in Streaming DiLoCo, 2025). A worker waits
+//   only if the next round is due before the last one is complete.
+// - Changes are compressed, by default to 4 bits.
+//
+// To apply a chunk, a worker adds the shared model's step and subtracts the change as the others
+// have decoded it. Its replica thus keeps the steps that it has made since it contributed, and also
+// the error of the compression, which becomes a part of its next change. That is error feedback
+// without a buffer. The memory is the shared model, the momentum, and the compressed chunks.
+//
+// The messages of a round are `begin_round`, from the node that opens it to all others;
+// `chunk_part`, a chunk of a worker's change, to the node that owns the chunk; and `chunk_mean`,
+// the compressed mean, from the owner to all nodes.
+//
+// Invariants:
+// - After the same rounds, the shared model and the momentum have the same bits on all nodes.
+// - The momentum is applied once in a round, however many workers contribute.
+// - A worker loses progress only if one of its steps lasts for more than a whole round. It then
+//   continues from the shared model.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "hemiola/average/replicas/messages.h"
+#include "hemiola/average/replicas/strategy.h"
+
+namespace hemiola {
+
+class Diloco final : public Strategy {
+ public:
+  explicit Diloco(ReplicaGroup& replica_group);
+
+  bool needs_values(WorkerId worker) const override;
+  void stepped(WorkerId worker, Instant now, Outbox& out) override;
+  void became_idle(WorkerId worker, Instant now, Outbox& out) override;
+  void on_message(const Envelope& message, Instant now, Outbox& out) override;
+  void on_timer(uint64_t tag, Instant now, Outbox& out) override;
+  bool exchanges_complete(WorkerId) const override { return !is_open_; }
+  bool all_exchanges_complete() const override { return !is_open_; }
+  std::string waits_for(WorkerId) const override { return "the chunks of the last round"; }
+  void state(StateFields& fields) override;
+
+  std::span<const float> shared_model() const { return shared_; }
+  uint32_t rounds() const { return round_; }  // that are complete on this node
+
+ private:
+  // A worker of this node.
+  struct Member {
+    WorkerId id;
+    uint64_t steps = 0;            // since the last round opened
+    uint64_t examples = 0;         // in its change
+    bool has_contributed = false;  // to the open round
+    // By chunk: the message with its last contribution, until it has applied that chunk's mean.
+    std::vector<Bytes> parts;
+    std::vector<uint32_t> next_part;  // by owner: the first chunk that has not been sent
+    std::vector<uint32_t> unapplied;  // chunks whose mean has arrived
+    bool is_outdated = false;         // it has missed the result of a round
+  };
+  // The parts that have arrived of a chunk that this node owns.
+  struct Gathered {
+    std::vector<Bytes> by_worker;
+    uint32_t count = 0;
+  };
+
+  Member& member(WorkerId w) { return members_[w.value - members_[0].id.value]; }
+  uint32_t nodes() const { return replica_group_.place().nodes; }
+  NodeId owner_of(uint32_t chunk) const { return NodeId{chunk % nodes()}; }
+  std::span<float> chunk_of(std::span<float> vector, uint32_t chunk) const {
+    return replica_group_.chunking().chunk_of(vector, chunk);
+  }
+  bool is_blocked(const Member& m) const {
+    return replica_group_.waits(m.id) || replica_group_.is_idle(m.id);
+  }
+  bool is_due(const Member& m) const { return m.steps >= replica_group_.options().rule.every; }
+
+  // Does everything that is possible now for the workers that are not computing.
+  void advance(Instant now, Outbox& out);
+  void open_round(Instant now, Outbox& out);
+  // With the weight 0, the parts have no values, and the replica is not touched.
+  void contribute(Member& m, double weight, Outbox& out);
+  void send_next_part(Member& m, NodeId owner, Outbox& out);
+  void apply_means(Member& m);
+
+  void on_part(const ChunkHead& head, const Envelope& message, Outbox& out);
+  void send_mean(uint32_t chunk, const Gathered& gathered, Outbox& out);
+  void on_mean(const ChunkHead& head, const Envelope& message, Outbox& out);
+
+  Bytes encode(const ChunkHead& head, std::span<const float> values);
+  // Adds `factor` times the values of a message to `sum`.
+  void add_decoded(const Bytes& message, float factor, std::span<float> sum) const;
+  // The step of the shared model for a chunk. REQUIRES: the momentum includes the chunk's mean.
+  std::span<const float> outer_step(uint32_t chunk);
+
+  const std::unique_ptr<const Codec> codec_;
+  const uint32_t chunks_;
+  std::vector<float> shared_;
+  const std::span<float> momentum_;
+  // What compression has left out of the means of this node's chunks, one after the other.
+  std::vector<float> residual_;
+  std::vector<float> scratch_;  // for one chunk
+  std::vector<Member> members_;
+
+  uint32_t round_ = 0;         // the open one, or the next
+  uint32_t begun_rounds_ = 0;  // by any node, as far as this one knows
+  bool is_open_ = false;
+  std::optional<Instant> last_opened_;
+  std::map<std::pair<uint32_t, uint32_t>, Gathered> gathered_;  // by round and chunk
+  std::vector<Bytes> means_;    // by chunk: the latest message, until all workers have applied it
+  std::vector<bool> has_mean_;  // by chunk, in the open round
+  uint32_t missing_means_ = 0;
+};
+
+}  // namespace hemiola

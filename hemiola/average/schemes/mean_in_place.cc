@@ -1,0 +1,105 @@
+#include "hemiola/average/schemes/mean_in_place.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "hemiola/core/finite.h"
+#include "hemiola/kernels/vec.h"
+
+namespace hemiola {
+namespace {
+
+size_t count_statistics(const ReplicaSet& replicas) {
+  size_t count = 0;
+  for (const auto array : replicas.of(replicas.place().first_worker()).statistics()) {
+    count += array.size();
+  }
+  return count;
+}
+
+Reduction reduction_for(const ReplicaSet& replicas, Lane lane, size_t floats) {
+  return {replicas.place(), lane, floats, nullptr, 0, replicas.options().chunking.values};
+}
+
+}  // namespace
+
+MeanInPlace::MeanInPlace(ReplicaSet& replicas, bool membership_changed)
+    : replicas_(replicas),
+      momentum_is_due_(membership_changed && replicas.options().rule.has_outer_optimizer()),
+      of_values_(reduction_for(replicas, kLaneOfMean, replicas.values())),
+      of_statistics_(reduction_for(replicas, kLaneOfStatistics, count_statistics(replicas))),
+      of_momentum_(reduction_for(replicas, kLaneOfOuterMomentum, replicas.values())),
+      statistics_(count_statistics(replicas)) {}
+
+bool MeanInPlace::begin(std::vector<Part> parts, bool are_equal, Outbox& out) {
+  parts_ = std::move(parts);
+  are_equal_ = are_equal;
+  if (!are_equal) begin_values(out);
+  if (!are_equal && !statistics_.empty()) begin_statistics(out);
+  if (std::exchange(momentum_is_due_, false)) begin_momentum(out);
+  return try_to_finish();
+}
+
+void MeanInPlace::begin_values(Outbox& out) {
+  if (parts_.size() > 1) sum_.assign(replicas_.values(), 0);
+  double total_weight = 0;
+  for (const auto& [replica, weight] : parts_) {
+    if (weight == 0) continue;
+    require_finite(replica->values());
+    if (!sum_.empty()) vec().add(sum_.data(), replica->values().data(), sum_.size());
+    total_weight += weight;
+  }
+  of_values_.begin(sum_.empty() ? parts_[0].replica->values() : sum_, total_weight, out);
+}
+
+void MeanInPlace::begin_statistics(Outbox& out) {
+  std::ranges::fill(statistics_, 0.0f);
+  double models = 0;
+  for (const auto& [replica, weight] : parts_) {
+    if (weight == 0) continue;
+    float* sum = statistics_.data();
+    for (const std::span<float> array : replica->statistics()) {
+      vec().add(sum, array.data(), array.size());
+      sum += array.size();
+    }
+    ++models;
+  }
+  require_finite(statistics_);
+  of_statistics_.begin(statistics_, models, out);
+}
+
+void MeanInPlace::begin_momentum(Outbox& out) {
+  std::vector<float>& momentum = replicas_.momentum();
+  const double weight = momentum.empty() ? 0 : 1;
+  momentum.resize(replicas_.values());
+  of_momentum_.begin(momentum, weight, out);
+}
+
+bool MeanInPlace::on_message(uint32_t lane, const Envelope& message, Outbox& out) {
+  Reduction& reduction = lane == kLaneOfMean         ? of_values_
+                         : lane == kLaneOfStatistics ? of_statistics_
+                                                     : of_momentum_;
+  return reduction.on_message(message, out) && try_to_finish();
+}
+
+bool MeanInPlace::try_to_finish() {
+  if (of_values_.busy() || of_statistics_.busy() || of_momentum_.busy()) return false;
+  for (const Part& part : std::exchange(parts_, {})) {
+    Replica& replica = *part.replica;
+    if (are_equal_) {
+      replica.start_from_rows();
+      continue;
+    }
+    if (!sum_.empty()) std::ranges::copy(sum_, replica.values().begin());
+    replica.update_rows();
+    const float* mean = statistics_.data();
+    for (const std::span<float> array : replica.statistics()) {
+      std::copy_n(mean, array.size(), array.begin());
+      mean += array.size();
+    }
+  }
+  sum_ = std::vector<float>();
+  return true;
+}
+
+}  // namespace hemiola
