@@ -141,6 +141,10 @@ Json::Object event_json(const WaitingForDiskSpace& e) {
   return {{"event", "waiting_for_disk_space"}, {"seconds", e.seconds}};
 }
 
+Json::Object event_json(const CommunicationBound& e) {
+  return {{"event", "communication_bound"}, {"share", e.share}, {"scheme_to_try", e.scheme_to_try}};
+}
+
 Json::Object event_json(const StopRequested&) {
   Json::Object json;
   json.emplace_back("event", "stop_requested");

@@ -62,7 +62,7 @@ std::vector<Metric> Summary::final_metrics() const {
 }
 
 bool Summary::has_replicas() const {
-  return sync == "merge" || (!epochs.empty() && epochs.back().spread);
+  return sync == "merge" || averages_programs_memory || (!epochs.empty() && epochs.back().spread);
 }
 
 uint32_t Summary::replicas_lost() const {

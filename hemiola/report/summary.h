@@ -110,6 +110,7 @@ struct Summary {
   uint64_t membership_changes = 0;
   std::vector<std::string> table_names;  // in order of TableId
   std::vector<EpochRecord> epochs;
+  bool averages_programs_memory = false;  // the replicas were arrays of the user's program
   // The epoch with the best model, if that model was kept instead of the last; otherwise 0.
   uint32_t kept = 0;
   // The data that the metrics refer to, such as "9.9 k held-out ratings".

@@ -80,6 +80,10 @@ class TerminalPrinter {
   void operator()(const TrialFinished&) {}
 
   void operator()(const TextOutput& event) { print(event.text); }
+  void operator()(const CommunicationBound& event) {
+    print(fmt::format("every node spends at least {:.0f} % of its time communicating; {}\n",
+                      100 * event.share, event.advice));
+  }
   void operator()(const ActivityEnded&) { ticker_.reset(); }
 
   void operator()(const Progress& event) {

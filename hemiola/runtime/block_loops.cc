@@ -236,7 +236,9 @@ std::optional<PassTotals> BlockLoops::try_to_close(WorkerGeneration& generation)
     trains_ = operations_.synchronise(generation, loop_name()) || trains_;
   } else if (kind_ == Kind::zero_copy) {
     rows_.take_changes(generation);
+    replicas_.end_exchanges(generation);
     state.end_pass();
+    replicas_.average(generation);
     expiry_.remove_expired_rows(generation);
     position_.changed = position_.stepped = false;
     // So the model that is evaluated last is the one that is saved, whichever node fails between.
@@ -270,7 +272,7 @@ void BlockLoops::end_loop(const PassTotals& totals) {
   record.samples += static_cast<uint64_t>(totals_.examples);
   record.seconds = totals.ended - position_.epoch->began;
   record.elapsed = totals.ended;
-  if (config_.sync.averages() && !config_.sync.average.rule.merges()) {
+  if (declared_.averages_tables() && !config_.sync.average.rule.merges()) {
     // Both are sums over the workers: of distances to the mean, and of the mean's squared length.
     record.spread = std::sqrt(totals.reduced[1] / std::max(totals.reduced[2], 1e-30));
   }
@@ -414,7 +416,9 @@ void BlockLoops::step(size_t examples) {
     if (!std::exchange(begun, true) && !generation.catching_up()) {
       position_.stepped = true;
       generation.state->training().step(examples);
+      if (!generation.node.steps) replicas_.step(generation, examples);
     }
+    replicas_.resume_exchanges(generation);
     rows_.show_replicas(generation);
   });
 }

@@ -38,13 +38,14 @@ std::optional<WorkerId> first_unequal_worker(std::span<const double> hashes);
 class BlockLoops {
  public:
   BlockLoops(const EngineConfig& config, const Declarations& declared, WorkerSlot& slot,
-             ProgramPosition& position, RowCopies& rows, Operations& operations, RunFiles& files,
-             ExpirySchedule& expiry)
+             ProgramPosition& position, RowCopies& rows, ProgramReplicas& replicas,
+             Operations& operations, RunFiles& files, ExpirySchedule& expiry)
       : config_(config),
         declared_(declared),
         slot_(slot),
         position_(position),
         rows_(rows),
+        replicas_(replicas),
         operations_(operations),
         files_(files),
         expiry_(expiry) {}
@@ -103,6 +104,7 @@ class BlockLoops {
   WorkerSlot& slot_;
   ProgramPosition& position_;
   RowCopies& rows_;
+  ProgramReplicas& replicas_;
   Operations& operations_;
   RunFiles& files_;
   ExpirySchedule& expiry_;

@@ -82,7 +82,7 @@ std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config,
   const bool other_data = manifest.has_other_data(description.data_digest, description.examples);
   const ResumeChoice choice =
       description.on_resume ? description.on_resume(manifest, other_data) : ResumeChoice{};
-  ResumePlan plan = resume_plan(manifest, config);
+  ResumePlan plan = resume_plan(manifest, config, declared.borrows_replicas());
   if (is_checkpoint && manifest.version == 2) manifest.progress_log = log_of_version_2(manifest);
   if (other_data) manifest.progress_log->forget_done_blocks();
   if (choice.start_over) {
@@ -106,12 +106,14 @@ std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config,
   return std::make_unique<const Resumed>(std::move(checkpoint), plan, text + choice.note);
 }
 
-ResumePlan resume_plan(const Manifest& manifest, const EngineConfig& config) {
+ResumePlan resume_plan(const Manifest& manifest, const EngineConfig& config,
+                       bool borrows_replicas) {
   const uint32_t nodes = config.cluster.nodes, workers = config.cluster.workers;
   std::string place = manifest.nodes == nodes
                           ? ""
                           : counted(manifest.nodes, "node") + " wrote it, " +
                                 counted(nodes, "node") + (nodes == 1 ? " reads it" : " read it");
+  if (borrows_replicas) return {Resuming::all, place};
   if (!config.sync.averages()) {
     if (manifest.averages) place = "the mean of its replicas becomes the tables' rows";
     return {Resuming::all, place};
@@ -171,6 +173,20 @@ void restore_replicas(const CheckpointReader& checkpoint, Resuming what, Replica
   std::unique_ptr<StateFields> kept;
   if (what == Resuming::all) kept = checkpoint.kept(place.self.value);
   machine.resume(kept.get());
+}
+
+void restore_borrowed(const CheckpointReader& checkpoint, const Declarations& declared) {
+  for (const DeclaredReplica& replica : declared.replicas()) {
+    if (!replica.table) continue;
+    std::vector<float> row(declared.table(*replica.table).length);
+    std::span<float> left = replica.memory.values;
+    for (Key key{0}; !left.empty(); ++key.value) {
+      checkpoint.row(*replica.table, key, row);
+      const size_t count = std::min(row.size(), left.size());
+      std::copy_n(row.begin(), count, left.begin());
+      left = left.subspan(count);
+    }
+  }
 }
 
 }  // namespace hemiola::runtime

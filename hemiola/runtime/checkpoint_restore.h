@@ -30,7 +30,8 @@ struct ResumePlan {
   std::string text;  // for people: what is restored, and why not all
 };
 // `manifest` is the checkpoint's description of its contents.
-ResumePlan resume_plan(const Manifest& manifest, const EngineConfig& config);
+ResumePlan resume_plan(const Manifest& manifest, const EngineConfig& config,
+                       bool borrows_replicas = false);
 
 // A checkpoint or saved model that is open for a run to continue from.
 struct Resumed {
@@ -52,5 +53,8 @@ std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config,
 void restore_tables(const CheckpointReader& checkpoint, TableSet& tables);
 void restore_replicas(const CheckpointReader& checkpoint, Resuming what, ReplicaSet& replicas,
                       AverageStateMachine& machine);
+
+// Fills the arrays of a worker's replicas (program_replicas.h) from the tables that have them.
+void restore_borrowed(const CheckpointReader& checkpoint, const Declarations& declared);
 
 }  // namespace hemiola::runtime

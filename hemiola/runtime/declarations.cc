@@ -18,6 +18,7 @@ namespace hemiola::runtime {
 namespace {
 
 constexpr uint64_t kMaxRows = UINT32_MAX - 1, kMaxRowLength = 1 << 24;
+constexpr size_t kReplicaRow = 256;  // floats in a row of a replica's table
 // Rounds of "merge" in an epoch. With fewer the nodes learn worse.
 constexpr uint64_t kMinMergeRounds = 8, kMaxMergeRounds = 1 << 16;
 
@@ -120,16 +121,24 @@ void require_valid_optimizer(const DeclaredTable& table) {
   }
 }
 
-// Only the tables of a parameter server can be sparse or have an optimizer. Replicas and rotated
-// partitions are plain arrays, which the workers change in place.
+bool needs_parameter_server(const TableSpec& spec) {
+  return spec.sparse() || !spec.optimizer.adds();
+}
+
+// The beginning of a message about such a table.
+std::string why_on_parameter_server(const TableSpec& spec) {
+  return fmt::format("`{}` {}", spec.name,
+                     spec.sparse() ? "has no `rows` and is therefore sparse" : "has an optimizer");
+}
+
+// Only the tables of a parameter server can be sparse or have an optimizer. Rotated partitions are
+// plain arrays, which the workers change in place, and so are averaged tables. Whether the tables
+// are averaged is known only when all declarations are made.
 void require_parameter_server(const DeclaredTable& table, const SyncOptions& sync) {
   const TableSpec& spec = table.spec;
-  const std::string subject =
-      fmt::format("`{}` {}", spec.name,
-                  spec.sparse() ? "has no `rows` and is therefore sparse" : "has an optimizer");
-  if (sync.averages() || sync.placement_of(spec.name).rotates()) {
-    throw Error(fmt::format("{}, which \"{}\" does not allow; choose a scheme such as ssp(3)",
-                            subject, sync.averages() ? sync.scheme->name() : "rotate"));
+  const std::string subject = why_on_parameter_server(spec);
+  if (sync.placement_of(spec.name).rotates()) {
+    throw Error(subject + ", which \"rotate\" does not allow; choose a scheme such as ssp(3)");
   }
   if (!table.details.partitions.empty()) throw Error(subject + ", so it cannot have partitions");
   if (!spec.sparse()) return;
@@ -202,7 +211,7 @@ TableId Declarations::add(DeclaredTable table) {
   for (const DeclaredTable& other : tables_) {
     if (other.spec.name == spec.name) throw Error(fmt::format("`{}` is declared twice", spec.name));
   }
-  if (spec.sparse() || !spec.optimizer.adds()) require_parameter_server(table, config_.sync);
+  if (needs_parameter_server(spec)) require_parameter_server(table, config_.sync);
   if (!spec.optimizer.adds()) require_valid_optimizer(table);
   text_ += fmt::format("table {} = {}, {} rows of {} from {}{}", tables_.size() + 1, spec.name,
                        spec.sparse() ? "sparse" : std::to_string(spec.rows), table.length,
@@ -222,6 +231,50 @@ TableId Declarations::add(DeclaredTable table) {
   text_ += "\n";
   tables_.push_back(std::move(table));
   return TableId{static_cast<uint32_t>(tables_.size() - 1)};
+}
+
+std::optional<TableId> Declarations::add_replica(const std::string& name, std::span<float> values,
+                                                 size_t statistics) {
+  if (values.empty()) {
+    throw Error(fmt::format("replica `{}` has no values; give it its size first", name));
+  }
+  if (statistics > values.size()) {
+    throw Error(fmt::format("replica `{}` has {} values, so it cannot have {} statistics", name,
+                            values.size(), statistics));
+  }
+  const size_t length = std::min(values.size(), kReplicaRow);
+  TableShape shape{.rows = (values.size() + length - 1) / length, .dim = length};
+  if (!scheme_can_borrow()) {
+    std::vector<float> padded(shape.rows * length);
+    std::ranges::copy(values, padded.begin());
+    shape.init = hemiola::values(std::move(padded));
+  }
+  const TableId table = add_table(name, shape);
+  replicas_.push_back({{values, statistics}, table});
+  if (!scheme_can_borrow()) return table;
+  text_ += fmt::format("replica {} = {} values with hash {}, {} statistics\n", name, values.size(),
+                       hash_bytes(std::as_bytes(values)) >> 32, statistics);
+  return std::nullopt;
+}
+
+void Declarations::claim_replica_memory(std::set<const float*>& claimed) const {
+  for (const DeclaredReplica& replica : replicas_) {
+    if (!replica.table || claimed.insert(replica.memory.values.data()).second) continue;
+    throw Error(
+        fmt::format("replica `{}` is in memory that another has too; each worker needs its own, so "
+                    "make it inside the work",
+                    table(*replica.table).spec.name));
+  }
+}
+
+BorrowedMemory Declarations::borrowed_memory() const {
+  BorrowedMemory memory;
+  for (const DeclaredReplica& replica : replicas_) {
+    const std::span<float> values = replica.memory.values;
+    memory.parameters.push_back(values.first(values.size() - replica.memory.statistics));
+    memory.statistics.push_back(values.last(replica.memory.statistics));
+  }
+  return memory;
 }
 
 uint32_t Declarations::add_sampler(SamplerSpec spec) {
@@ -252,10 +305,19 @@ void Declarations::add_exact_steps(const ExactModel& model) {
         "nodes instead");
   }
   if (config_.sync.averages()) {
-    throw Error(
-        fmt::format("a program with exact steps cannot use the scheme {}; leave sync.scheme "
-                    "unset",
-                    config_.sync.scheme->name()));
+    const AveragedValues& averaged = model.averaged;
+    if (!scheme_can_borrow()) {
+      throw Error("a model of exact steps cannot use the scheme merge; choose diloco or gossip");
+    }
+    if (averaged.values.size() <= averaged.statistics) {
+      throw Error(
+          fmt::format("under the scheme {} a model of exact steps needs `averaged`, with "
+                      "more values than statistics",
+                      config_.sync.scheme->name()));
+    }
+    replicas_.push_back({averaged, std::nullopt});
+    text_ += fmt::format("averaged = {} values, {} statistics\n", averaged.values.size(),
+                         averaged.statistics);
   }
   require_valid_state_file(model.state_file);
   exact_steps_ = {model.tensors, model.precision};
@@ -281,6 +343,12 @@ void Declarations::close() {
         fmt::format("a program with exact steps cannot have tables or replicas such as `{}`",
                     tables_[0].spec.name));
   }
+  for (const DeclaredTable& table : tables_) {
+    if (!averages_tables() || !needs_parameter_server(table.spec)) continue;
+    throw Error(fmt::format("{}, which \"{}\" does not allow{}; choose a scheme such as ssp(3)",
+                            why_on_parameter_server(table.spec), config_.sync.scheme->name(),
+                            scheme_can_borrow() ? " in a program without a replica" : ""));
+  }
   has_model_ = !tables_.empty();
   // Clocks and barriers belong to the tables, so there must be one.
   if (!has_model_) add_table("none", {.rows = 1});
@@ -303,6 +371,18 @@ JobData Declarations::job_data() const {
         {table.spec, table.details.kinds, table.details.names, table.exact, stamps});
   }
   return data;
+}
+
+bool Declarations::trains_tables() const {
+  if (exact_steps_ || averages_tables()) return false;
+  return !borrows_replicas() || tables_.size() > replicas_.size();
+}
+
+// The default of sync.copies under an averaging scheme is meant for a job without trained tables.
+uint32_t Declarations::copies_of_rows() const {
+  if (!trains_tables()) return 1;
+  if (!config_.sync.averages() || config_.has_named("sync.copies")) return config_.sync.copies;
+  return config_.survives() ? 2 : 1;
 }
 
 bool Declarations::has_stamps() const {
@@ -330,7 +410,7 @@ std::vector<TableOptions> Declarations::table_options() const {
     options.staleness = sync.staleness_of(table.spec.name);
     options.growth = table.growth;
     if (!table.growth.any()) options.placement = sync.placement_of(table.spec.name);
-    options.exact = sync.updates == SyncOptions::Updates::exact;
+    options.exact = sync.updates == SyncOptions::Updates::exact || borrows_replicas();
     options.coding = sync.coding;
     const bool partitioned = !table.details.partitions.empty();
     if (!partitioned && options.placement.rotates() && config_.cluster.nodes > 1) {
@@ -352,12 +432,14 @@ std::vector<TableOptions> Declarations::table_options() const {
   return all;
 }
 
-std::unique_ptr<ReplicaSet> Declarations::make_replicas(const Place& place) const {
+std::unique_ptr<ReplicaSet> Declarations::make_replicas(const Place& place,
+                                                        std::vector<BorrowedMemory> memory) const {
   if (!config_.sync.averages()) return nullptr;
-  check_memory(config_, specs(), memory_limit(config_));
   AverageOptions options = config_.sync.average;
   options.edges = edges_of_topology(options.topology);
   options.seed = config_.seed;
+  if (borrows_replicas()) return std::make_unique<ReplicaSet>(std::move(memory), place, options);
+  check_memory(config_, specs(), memory_limit(config_));
   if (options.rule.merges()) {
     if (description_.examples == 0) {
       throw Error(

@@ -6,6 +6,7 @@
 
 #include <functional>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -31,6 +32,12 @@ struct DeclaredTable {
   std::shared_ptr<const std::vector<float>> initial_values = {};  // spec.init may point into them
 };
 
+// A dense model in the program's own memory.
+struct DeclaredReplica {
+  AveragedValues memory;
+  std::optional<TableId> table;  // has it in rows; a model of exact steps has none
+};
+
 struct DeclaredHook {
   Hook::When when{};
   uint32_t rounds = 0;  // how often it runs in a row; each round sees the previous one's changes
@@ -45,6 +52,9 @@ class Declarations {
   // These throw Error for an impossible declaration, and after close().
   TableId add_table(const std::string& name, const TableShape& shape);
   TableId add_table(TableSpec spec, TableDetails details);
+  // Returns the table in which the replica is trained, unless the scheme borrows its memory.
+  std::optional<TableId> add_replica(const std::string& name, std::span<float> values,
+                                     size_t statistics);
   uint32_t add_sampler(SamplerSpec spec);
   void add_hook(DeclaredHook hook);
   // Exact steps are steps that all nodes compute together, with a result that does not depend on
@@ -58,6 +68,7 @@ class Declarations {
 
   const std::vector<DeclaredTable>& tables() const { return tables_; }
   const DeclaredTable& table(TableId id) const { return tables_[id.value]; }
+  const std::vector<DeclaredReplica>& replicas() const { return replicas_; }
   const std::vector<SamplerSpec>& samplers() const { return samplers_; }
   const std::vector<DeclaredHook>& hooks() const { return hooks_; }
   const std::optional<steps::Options>& exact_steps() const { return exact_steps_; }
@@ -71,6 +82,14 @@ class Declarations {
   JobData job_data() const;  // describes the tables and data for checkpoints and saved models
   // Whether the program has declared a table or a replica. REQUIRES: close() has been called.
   bool has_model() const { return has_model_; }
+  // An averaging scheme applies either to replicas that it borrows from the program
+  // (program_replicas.h), or else to the tables, of which each worker then has a complete copy.
+  bool borrows_replicas() const { return scheme_can_borrow() && !replicas_.empty(); }
+  bool averages_tables() const { return config_.sync.averages() && !borrows_replicas(); }
+  // Whether a part of the model is trained on the parameter server. If not, the node's tables serve
+  // only for barriers and for saving.
+  bool trains_tables() const;
+  uint32_t copies_of_rows() const;  // the number of nodes that store each row
   bool has_stamps() const;
   bool expires_rows() const;  // some table has TableShape::expire_after
   // Whether partitions (groups of rows) move to the node that needs them. The engine then stores
@@ -80,14 +99,24 @@ class Declarations {
   // The options of the node's tables. Throws Error if a setting names a table that does not exist.
   std::vector<TableOptions> table_options() const;
   // The node's replicas (complete copies of the model, which are averaged); nullptr if the
-  // synchronisation scheme shares rows of tables instead.
-  std::unique_ptr<ReplicaSet> make_replicas(const Place& place) const;
+  // synchronisation scheme shares rows of tables instead. `memory` has borrowed_memory() of each of
+  // the node's workers.
+  std::unique_ptr<ReplicaSet> make_replicas(const Place& place,
+                                            std::vector<BorrowedMemory> memory) const;
+  BorrowedMemory borrowed_memory() const;
+  // Adds the memory of the replicas to `claimed`. Throws Error if it is there already.
+  void claim_replica_memory(std::set<const float*>& claimed) const;
 
  private:
   TableId add(DeclaredTable table);
+  // Under "merge" the workers of a node share one replica, which cannot be in their own memory.
+  bool scheme_can_borrow() const {
+    return config_.sync.averages() && !config_.sync.average.rule.merges();
+  }
 
   const EngineConfig& config_;
   std::vector<DeclaredTable> tables_;
+  std::vector<DeclaredReplica> replicas_;
   std::vector<SamplerSpec> samplers_;
   std::vector<DeclaredHook> hooks_;
   std::optional<steps::Options> exact_steps_;

@@ -31,6 +31,7 @@ bool ExactSteps::contribute(const Contribution& contribution) {
 std::span<float> ExactSteps::result(size_t tensor) const { return loops_->result(tensor); }
 const StepTotals& ExactSteps::totals() const { return loops_->totals(); }
 std::span<const UpcomingMicroBatch> ExactSteps::upcoming() const { return loops_->upcoming(); }
+bool ExactSteps::is_local() const { return loops_->is_local(); }
 uint64_t ExactSteps::steps_done() const { return loops_->steps_done(); }
 uint32_t ExactSteps::loop_number() const { return loops_->loop_number(); }
 bool ExactSteps::is_up_to_date() const { return loops_->is_up_to_date(); }

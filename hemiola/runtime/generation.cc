@@ -148,10 +148,10 @@ WorkerTotals WorkerGeneration::spent() {
   own.time.compute =
       std::max(0.0, seconds_since_begin() - (idle + evaluating + blocked()).seconds());
   own.time.evaluate = evaluating.seconds();
-  own.time.average = state->averaged().seconds();
+  own.time.average = (state->averaged() + averaging.waited).seconds();
   own.time.idle = (idle + state->stalled() + at_rest).seconds();
-  own.delays = state->delays();
-  own.rounds = state->rounds();
+  own.delays = node.borrowed_replicas ? averaging.delays : state->delays();
+  own.rounds = node.borrowed_replicas ? averaging.rounds : state->rounds();
   return own;
 }
 

@@ -67,6 +67,7 @@ struct NodeGeneration {
   TableSet& tables;
   // if set, these are trained, and the tables only get the model for saving
   ReplicaSet* replicas = nullptr;
+  ReplicaSet* borrowed_replicas = nullptr;  // arrays of the program (program_replicas.h)
   steps::NodeSteps* steps = nullptr;  // if set, the program keeps the model, and has no tables
   uint64_t number = 0;                // of the generation
   std::string folder = {};            // of the run
@@ -137,7 +138,7 @@ class WorkerGeneration {
     return node.earlier[port.worker().value - place().first_worker().value];
   }
   // The time spent in injected stalls and in waiting for other workers.
-  Duration blocked() const { return state->stalled() + state->waited(); }
+  Duration blocked() const { return state->stalled() + state->waited() + averaging.waited; }
   double seconds_since_begin() { return (port.now() - began_).seconds(); }
 
   WorkerPort& port;  // the worker's clock, and its way to call the node's state machines
@@ -147,6 +148,16 @@ class WorkerGeneration {
   StepCharges charges;  // injected costs for the micro-batches of `steps`; `state` has its own
   Duration idle, evaluating;  // time spent without work, and in evaluations
   BlockClient blocks;         // asks the scheduler for blocks (parts of the data)
+
+  // Of replicas that are borrowed from the program (program_replicas.h).
+  struct Averaging {
+    bool is_running = false;  // the scheme is suspended until the first mean of a generation
+    Duration waited;
+    DelayHistogram delays;
+    std::map<std::string, uint64_t> rounds;
+  };
+  Averaging averaging;
+  std::function<void()> prepare_saving_replicas;
 
   // The following are equal in all workers, which may therefore base collective work on them.
   bool was_concluded = false;     // the results were published in an earlier generation

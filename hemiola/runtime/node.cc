@@ -81,7 +81,7 @@ void Node::require_equal_declarations() const {
                       "equal initial values",
                       first_different_line(first, own), first_different_line(own, first)));
     }
-    worker->rows.claim_replica_memory(replicas);
+    worker->declared.claim_replica_memory(replicas);
   }
 }
 
@@ -89,7 +89,9 @@ void Node::attach(NodeCore& core, ClusterStateMachine& cluster, Attachment attac
   require_equal_declarations();
   attachment_ = std::move(attachment);
   watch_memory();
-  state_.emplace(config_, declared(), self_, attachment_.large_bytes, attachment_.steps);
+  std::vector<const Declarations*> of_workers;
+  for (const auto& worker : workers_) of_workers.push_back(&worker->declared);
+  state_.emplace(config_, of_workers, self_, attachment_.large_bytes, attachment_.steps);
   // With an external store the job may have begun already. Then this node hears which run it is
   // when it joins.
   const bool knows_run = driver_.simulated || !config_.has_external_store();
@@ -107,7 +109,7 @@ void Node::attach(NodeCore& core, ClusterStateMachine& cluster, Attachment attac
 
 // Refuses tables that cannot fit, before they are allocated.
 void Node::watch_memory() {
-  if (config_.sync.averages() || declared().exact_steps()) return;
+  if (!declared().trains_tables()) return;
   const bool shares_machine = !attachment_.sending_store;
   memory_.emplace(shares_machine ? memory_limit_on_one_machine(config_) : memory_limit(config_),
                   driver_.simulated ? nullptr : &MemoryWatch::ask_kernel);
@@ -155,7 +157,7 @@ void Node::open_run(bool joins_later) {
   options.last_before = flags.resume.last;
   JobData data = declared().job_data();
   Manifest about = manifest_of(config_, declared().description());
-  about.averages = config_.sync.averages();
+  about.averages = declared().averages_tables();
   about.scheme = scheme_text(config_, declared());
   about.seed = config_.seed;
   about.planned_workers = planned_workers_of(config_, flags);
@@ -249,8 +251,9 @@ void Node::serve(WorkerPort& port) {
 }
 
 void Node::write_emergency_checkpoint(BlockedJob blocked) {
-  // A model of exact steps can be saved only by its program, which is waiting in a step.
-  if (!checkpoints_ || !state_->generation() || declared().exact_steps()) return;
+  if (!checkpoints_ || !state_->generation()) return;
+  // A model in the program's memory can be saved only by that program, which is waiting in a step.
+  if (declared().exact_steps() || declared().borrows_replicas()) return;
   emergency_checkpoints_.write(std::move(blocked), *state_->generation(), declared(),
                                *setup_.events);
 }

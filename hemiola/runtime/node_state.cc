@@ -26,19 +26,22 @@ Roster roster_of(const Membership& membership, uint32_t first_nodes) {
 
 }  // namespace
 
-NodeState::NodeState(const EngineConfig& config, const Declarations& declared, NodeId self,
-                     size_t large_bytes, const steps::Tuning& tuning)
+NodeState::NodeState(const EngineConfig& config, std::vector<const Declarations*> of_workers,
+                     NodeId self, size_t large_bytes, const steps::Tuning& tuning)
     : config_(config),
-      declared_(declared),
+      of_workers_(std::move(of_workers)),
+      declared_(*of_workers_[0]),
       self_(self),
       large_bytes_(large_bytes),
-      sampling_(declared.samplers(), *config.sync.sampling, config.seed) {
-  if (auto options = declared.exact_steps()) {
+      sampling_(declared_.samplers(), *config.sync.sampling, config.seed) {
+  if (auto options = declared_.exact_steps()) {
     options->tuning = tuning;
     steps_ = std::make_unique<steps::NodeSteps>(std::move(*options));
   }
   const Place place{self, config.cluster.nodes, config.cluster.workers};
-  replicas_ = declared.make_replicas(place);
+  std::vector<BorrowedMemory> memory;
+  for (const Declarations* declared : of_workers_) memory.push_back(declared->borrowed_memory());
+  replicas_ = declared_.make_replicas(place, std::move(memory));
   // A node that joins later has another rank. It makes its tables when it knows that.
   if (self.value < config.cluster.nodes) {
     make_tables(place, {.first = place.nodes}, TableSet::Start::with_job);
@@ -46,7 +49,7 @@ NodeState::NodeState(const EngineConfig& config, const Declarations& declared, N
 }
 
 void NodeState::make_tables(const Place& place, Roster roster, TableSet::Start start) {
-  TableSetup setup{declared_.table_options(), sampling_, trains_tables() ? config_.sync.copies : 1,
+  TableSetup setup{declared_.table_options(), sampling_, declared_.copies_of_rows(),
                    cache_bytes_of(config_)};
   // The tables share the limit, so that the pause after a failure does not grow with their number.
   for (TableOptions& table : setup.tables) table.large_bytes = large_bytes_ / setup.tables.size();
@@ -54,7 +57,14 @@ void NodeState::make_tables(const Place& place, Roster roster, TableSet::Start s
   tables_ = std::make_unique<TableSet>(std::move(setup), place, std::move(roster), start);
 }
 
+void NodeState::load_borrowed_replicas(const Resumed& resumed) {
+  if (!declared_.borrows_replicas() || std::exchange(has_loaded_borrowed_replicas_, true)) return;
+  for (const Declarations* declared : of_workers_) restore_borrowed(resumed.checkpoint, *declared);
+}
+
 void NodeState::preload(const Resumed& resumed) {
+  // With an external store, the job may turn out to start from something else.
+  if (!config_.has_external_store()) load_borrowed_replicas(resumed);
   if (!tables_ || !trains_tables()) return;
   restore_tables(resumed.checkpoint, *tables_);
   preloaded_checkpoint_ = resumed.checkpoint.path();
@@ -126,7 +136,10 @@ void NodeState::renew(NodeCore& core, const Membership& membership, const Storag
   if (steps_) make_steps(core, membership, cluster);
   membership_ = membership;
 
-  generation_ = std::make_unique<NodeGeneration>(*tables_, replicas_.get(), steps_.get());
+  generation_ = std::make_unique<NodeGeneration>(*tables_);
+  (declared_.borrows_replicas() ? generation_->borrowed_replicas : generation_->replicas) =
+      replicas_.get();
+  generation_->steps = steps_.get();
   finished_totals_.resize(config_.cluster.workers);
   generation_->earlier = std::exchange(finished_totals_, {});
   generation_->concluded = concluded_;
@@ -136,14 +149,17 @@ void NodeState::make_replicas(NodeCore& core, const Membership& membership,
                               const Resumed* resumed) {
   const bool first = !membership.begun, untouched = membership_.members.empty();
   const Place& place = tables_->place();
-  if (first && !untouched) {
+  const bool is_borrowed = replicas_->is_borrowed();
+  if (first && !untouched && !is_borrowed) {
     replicas_ = std::make_unique<ReplicaSet>(declared_.specs(), place, replicas_->options());
   }
   replicas_->move_to(place);
   if (!first && untouched) replicas_->set_lacks_model(true);
   auto machine = std::make_unique<AverageStateMachine>(*replicas_, !first);
-  if (first && resumed)
+  if (first && resumed && is_borrowed) load_borrowed_replicas(*resumed);
+  if (first && resumed && !is_borrowed) {
     restore_replicas(resumed->checkpoint, resumed->plan.what, *replicas_, *machine);
+  }
   core.replace(StateMachineId::average, std::move(machine));
 }
 
@@ -168,6 +184,9 @@ void NodeState::make_steps(NodeCore& core, const Membership& membership,
 void NodeState::leave(NodeCore& core) {
   if (!replicas_) return;
   replicas_->move_to(tables_->place());
+  if (replicas_->is_borrowed()) {  // the program may be computing in them, so they are not sent
+    return core.replace(StateMachineId::average, std::make_unique<AverageStateMachine>(*replicas_));
+  }
   core.replace(StateMachineId::average, std::make_unique<AverageLeaver>(*replicas_));
 }
 

@@ -3,7 +3,8 @@
 // A job keeps its model in one of three ways: in tables whose rows are spread over the nodes, in
 // replicas (whole copies that the workers average), or in the user's program, for which the engine
 // only sums gradients (exact_steps.h). Each way has a state machine that runs its protocol, and a
-// state machine is built for one fixed set of nodes.
+// state machine is built for one fixed set of nodes. Replicas that are borrowed from the program
+// can be combined with either of the other two.
 //
 // Whenever a node fails, leaves or joins, a new *generation* begins (generation.h). This class then
 // takes the model out of the old state machines, creates new ones with it, and builds the
@@ -36,7 +37,8 @@ class NodeState {
   // The arguments must outlive it. It makes the tables for the first membership at once, assuming
   // that the node's rank (its position among the members) will be `self`. Tables larger than
   // `large_bytes` are rebalanced while the workers train, and smaller ones before they start.
-  NodeState(const EngineConfig& config, const Declarations& declared, NodeId self,
+  // `of_workers` are the declarations of the node's workers, which differ only in their memory.
+  NodeState(const EngineConfig& config, std::vector<const Declarations*> of_workers, NodeId self,
             size_t large_bytes, const steps::Tuning& tuning);
 
   // Loads the tables for the assumed first membership. Otherwise renew() would load them in the
@@ -60,16 +62,19 @@ class NodeState {
   void renew_tables(NodeCore& core, const Place& place, const Membership& membership,
                     const Storage& storage);
   void make_replicas(NodeCore& core, const Membership& membership, const Resumed* resumed);
+  // REQUIRES: the programs are still waiting for their first generation.
+  void load_borrowed_replicas(const Resumed& resumed);
   // These two set up the third way of keeping the model, in which the engine only sums gradients.
   void start_steps(const Resumed* resumed);
   void make_steps(NodeCore& core, const Membership& membership, const steps::ClusterLink& cluster);
   // Whether the model is in tables. If it is not, the node still has tables, but uses them only for
   // barriers, and each generation starts with new ones.
-  bool trains_tables() const { return !replicas_ && !steps_; }
+  bool trains_tables() const { return declared_.trains_tables(); }
   void leave(NodeCore& core);
 
   const EngineConfig& config_;
-  const Declarations& declared_;
+  const std::vector<const Declarations*> of_workers_;
+  const Declarations& declared_;  // the first of them
   const NodeId self_;
   const size_t large_bytes_;
   const Sampling sampling_;  // for drawing random keys, such as negative samples
@@ -78,6 +83,7 @@ class NodeState {
   std::unique_ptr<TableSet> tables_;
   std::string preloaded_checkpoint_;  // its path, until the first membership
   std::unique_ptr<ReplicaSet> replicas_;
+  bool has_loaded_borrowed_replicas_ = false;
   std::unique_ptr<steps::NodeSteps> steps_;
   std::unique_ptr<RowSource> lost_rows_;
   std::unique_ptr<NodeGeneration> generation_;

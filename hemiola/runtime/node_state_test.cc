@@ -24,7 +24,7 @@ void expect_initial_rows(const std::string& placement,
   const TableSpec spec = declared.table(declared.add_table("t", {50, 8, normal(1)})).spec;
   std::vector<int> owners(spec.rows);
   for (const uint32_t self : memberships.back()) {
-    NodeState state(settings.config(), declared, NodeId{self}, TableOptions{}.large_bytes, {});
+    NodeState state(settings.config(), {&declared}, NodeId{self}, TableOptions{}.large_bytes, {});
     NodeCore core(NodeId{self});
     core.add(StateMachineId::cluster, std::make_unique<TellsMemberships>());
     core.on_renew([&](const Membership& now) { state.renew(core, now, {}, {}); });

@@ -46,6 +46,7 @@ PassTotals Operations::advance(PassTotals totals) {
 
 std::optional<PassTotals> Operations::recorded(WorkerGeneration& generation,
                                                std::string_view name) {
+  replicas_.resume_exchanges(generation);
   while (generation.catching_up()) {
     const PassTotals* totals = generation.log().totals(position_.pass);
     if (totals && all_have_called(totals->reduced, kDiscardedPass)) {
@@ -71,15 +72,18 @@ std::optional<PassTotals> Operations::recorded(WorkerGeneration& generation,
 }
 
 // Every operation begins alike, so workers that are in different ones meet here and notice it.
-bool Operations::synchronise(WorkerGeneration& generation, const std::string& call) {
+bool Operations::synchronise(WorkerGeneration& generation, const std::string& call, bool averages) {
   rows_.take_changes(generation);
+  replicas_.end_exchanges(generation);
   generation.state->barrier();
   std::vector<double> sums = {1, hash_of_name(call), position_.changed ? 1.0 : 0.0};
   std::ranges::copy(rows_.adam_counts(), std::back_inserter(sums));
   sums = generation.sum(std::move(sums));
   if (!all_have_called(sums, call)) throw mismatch(call);
   rows_.share_adam_counts(std::span(sums).subspan(3));
-  const bool anyone_changed = sums[2] > 0;
+  // With exact steps, only the steps count as training, and they keep their own records.
+  const bool replicas_changed = averages && replicas_.average(generation) && !generation.node.steps;
+  const bool anyone_changed = sums[2] > 0 || replicas_changed;
   if (anyone_changed) {
     generation.model_is_evaluated = false;
     generation.state->end_pass();
@@ -114,10 +118,12 @@ std::vector<double> Operations::run(const Call& call) {
   slot_.until_done([&](WorkerGeneration& generation) {
     if (!totals) totals = recorded(generation, call.name);
     if (!totals) {
-      synchronise(generation, call.name + call.arguments);
+      synchronise(generation, call.name + call.arguments, call.averages);
       if (call.work) call.work(generation);
       const double previous_end = position_.counters.last_pass_ended;
-      totals = close(generation, call.name, call.values);
+      std::vector<double> values = call.values;
+      std::ranges::copy(tally.own(), std::back_inserter(values));
+      totals = close(generation, call.name, std::move(values));
       if (call.may_stop) {
         heed_stop(generation);
         files_.checkpoint_after_operation(generation, previous_end);
@@ -126,7 +132,12 @@ std::vector<double> Operations::run(const Call& call) {
     rows_.show_replicas(generation);
   });
   position_.after_zero_copy = false;
-  return std::move(totals->reduced);
+  std::vector<double>& sums = totals->reduced;
+  if (sums.size() > call.values.size()) {
+    tally.settle(std::span(sums).subspan(call.values.size()));
+    sums.resize(call.values.size());
+  }
+  return std::move(sums);
 }
 
 void Operations::heed_stop(WorkerGeneration& generation) {

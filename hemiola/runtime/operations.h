@@ -24,6 +24,7 @@
 
 #include "hemiola/runtime/expiry_schedule.h"
 #include "hemiola/runtime/generation.h"
+#include "hemiola/runtime/program_replicas.h"
 #include "hemiola/runtime/row_copies.h"
 #include "hemiola/runtime/run_files.h"
 #include "hemiola/runtime/worker_slot.h"
@@ -35,24 +36,27 @@ namespace hemiola::runtime {
 class Operations {
  public:
   Operations(uint32_t worker, WorkerSlot& slot, ProgramPosition& position, RowCopies& rows,
-             RunFiles& files, ExpirySchedule& expiry)
+             ProgramReplicas& replicas, RunFiles& files, ExpirySchedule& expiry)
       : worker_(worker),
         slot_(slot),
         position_(position),
         rows_(rows),
+        replicas_(replicas),
         files_(files),
         expiry_(expiry) {}
 
   // The arguments of run(), which performs a whole operation: it synchronises the tables of
   // parameters, runs `work` on all workers, and returns the sums of their `values`. `name` and
   // `arguments` must be equal in all workers. If `may_stop` is set and the job was asked to stop,
-  // it ends after this operation, and a checkpoint that is due is written there.
+  // it ends after this operation, and a checkpoint that is due is written there. Without
+  // `averages`, replicas in the program's memory stay as they are.
   struct Call {
     std::string name;
     std::string arguments = {};
     std::vector<double> values = {};
     WorkerSlot::Attempt work = {};
     bool may_stop = true;
+    bool averages = true;
   };
   std::vector<double> run(const Call& call);
 
@@ -68,7 +72,7 @@ class Operations {
   // backup if rows have backups, and expired rows are removed. Returns whether any worker has
   // changed a row since the last operation. `call` names the operation, and must be equal in all
   // workers.
-  bool synchronise(WorkerGeneration& generation, const std::string& call);
+  bool synchronise(WorkerGeneration& generation, const std::string& call, bool averages = true);
   // Closes the current pass, and returns its totals with the sums of all workers' `values`. `done`
   // are this worker's finished blocks that it has not reported yet. Returns nullopt if the pass
   // stays open, because the scheduler has withheld blocks to pause for a checkpoint or to stop the
@@ -96,6 +100,14 @@ class Operations {
   // Called in each attempt at an operation that the job has not completed yet.
   WorkerSlot::Attempt before_new_operation = [](WorkerGeneration&) {};
 
+  // Values that run() sums in addition to those of the call, for the loss of local steps
+  // (local_steps.h). `settle` gets their sums when the operation is complete.
+  struct Tally {
+    std::function<std::vector<double>()> own = [] { return std::vector<double>(); };
+    std::function<void(std::span<const double>)> settle = [](std::span<const double>) {};
+  };
+  Tally tally;
+
   bool inside_blocks = false;  // the program is inside a loop over blocks
 
  private:
@@ -109,6 +121,7 @@ class Operations {
   ProgramPosition& position_;
   // Implements the program's reads and updates of rows.
   RowCopies& rows_;
+  ProgramReplicas& replicas_;
   RunFiles& files_;
   ExpirySchedule& expiry_;
 };

@@ -31,9 +31,11 @@ struct ProgramCounters {
 
   // These count exact steps: synchronous training steps, which all nodes compute together
   // (step_loops.h).
-  uint64_t steps = 0;         // steps that are complete on all nodes
-  uint32_t step_loops = 0;    // loops over steps that have begun
-  uint32_t pause_is_due = 0;  // not a bool, so that the encoding has no padding
+  uint64_t steps = 0;       // steps that are complete on all nodes
+  uint32_t step_loops = 0;  // loops over steps that have begun
+  // These two are not bool, so that the encoding has no padding.
+  uint16_t pause_is_due = 0;
+  uint16_t steps_are_local = 0;  // the job has gone over to local steps (local_steps.h)
 };
 
 struct ProgramPosition {
@@ -53,6 +55,7 @@ struct ProgramPosition {
   // The generation (the number of the membership) in which all workers were found to have reached
   // the current step or collective operation.
   std::optional<uint64_t> met_in_generation;
+
   // Called when the worker has replayed an operation, or has jumped to an epoch.
   std::function<void()> after_replay = [] {};
 

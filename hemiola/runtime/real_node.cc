@@ -331,6 +331,9 @@ void RealNode::on_ready(const std::exception* failure) {
                    .sending_store = place_.host.empty() ? nullptr : sending_store_,
                    .sees_run_folder = located_run_->sees_folder,
                    .before_summary = [this] { cluster_->reports_stragglers = false; }});
+    const Scheme& scheme = *setup_.engine().sync.scheme;
+    cluster_->sharing = {node_->declared().exact_steps().has_value(), scheme.average,
+                         scheme.staleness.bounded()};
     const Description& description = node_->declared().description();
     driver_->post_event(
         Prepared{.digest = mix(description.data_digest, hash_bytes(node_->declared().text())),

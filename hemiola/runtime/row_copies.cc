@@ -14,7 +14,6 @@
 namespace hemiola::runtime {
 namespace {
 
-constexpr size_t kReplicaRow = 256;
 constexpr uint32_t kStamps = 1 << 22;  // float arithmetic is exact in this range
 constexpr size_t kRecentCopies = 16;
 constexpr size_t kLine = 16;  // floats in a cache line
@@ -38,29 +37,11 @@ void prefetch_row_ahead(std::span<float* const> rows, size_t i, size_t length) {
 
 }  // namespace
 
-void RowCopies::add_replica(const std::string& name, std::span<float> values) {
-  if (values.empty()) {
-    throw Error(fmt::format("replica `{}` has no values; give it its size first", name));
-  }
-  const size_t length = std::min(values.size(), kReplicaRow);
-  const size_t count = (values.size() + length - 1) / length;
-  std::vector<float> padded(count * length);
-  std::ranges::copy(values, padded.begin());
-  Replica replica{declared_.add_table(name, {count, length, hemiola::values(std::move(padded))}),
-                  values};
-  for (uint32_t k = 0; k < count; ++k) replica.keys.push_back(Key{k});
+void RowCopies::add_replica(TableId table, std::span<float> values) {
+  Replica replica{table, values};
+  for (uint32_t k = 0; k < declared_.table(table).spec.rows; ++k) replica.keys.push_back(Key{k});
   replica.base.assign(values.begin(), values.end());
   replicas_.push_back(std::move(replica));
-}
-
-void RowCopies::claim_replica_memory(std::set<const float*>& claimed) const {
-  for (const Replica& replica : replicas_) {
-    if (claimed.insert(replica.values.data()).second) continue;
-    throw Error(
-        fmt::format("replica `{}` is in memory that another has too; each worker needs its own, so "
-                    "make it inside the work",
-                    declared_.table(replica.table).spec.name));
-  }
 }
 
 // Under averaging schemes a worker reads the mean until it changes something, and its own replica
@@ -132,7 +113,7 @@ void RowCopies::read_for_program(WorkerGeneration& generation, TableId table,
   if (Client* client = client_of(generation)) return client->pull(table, keys, into, kind);
   read(for_reading(generation), table, keys, into);
   const size_t length = declared_.table(table).length, dim = declared_.table(table).spec.values();
-  if (!config_.sync.averages() || position_.changed || dim == length) return;
+  if (!declared_.averages_tables() || position_.changed || dim == length) return;
   locate(generation.state->training(), table, keys, Access::read);
   for (size_t i = 0; i < keys.size(); ++i) {
     std::copy(rows_[i] + dim, rows_[i] + length, &into[i * length + dim]);
@@ -196,9 +177,9 @@ RowsOf<Float> RowCopies::view_of(TableId table, std::shared_ptr<Copies> copies) 
 template <class Float>
 RowsOf<Float> RowCopies::take(TableId table, const Keys& keys, table::ReadKind kind) {
   constexpr bool kEdits = !std::is_const_v<Float>;
-  const bool races =
-      config_.max_nodes() == 1 && config_.sync.updates == SyncOptions::Updates::lockfree;
-  const bool in_place = kEdits && !config_.sync.averages() && (is_alone() || races);
+  const bool races = config_.max_nodes() == 1 && !config_.sync.averages() &&
+                     config_.sync.updates == SyncOptions::Updates::lockfree;
+  const bool in_place = kEdits && !declared_.averages_tables() && (is_alone() || races);
   check_keys(declared_.table(table).spec, keys);
   RowsOf<Float> taken;
   slot_.until_done([&](WorkerGeneration& generation) {
@@ -473,7 +454,7 @@ void RowCopies::push(std::span<const TableUpdates> parts) {
   check_parts(parts);
   for (const auto& [table, keys, updates] : parts) check_push(table.id(), keys, updates);
   // The other tables are changed in place, and their changes travel together when the step ends.
-  const bool has_client = !config_.sync.averages() && !declared_.rotates();
+  const bool has_client = !declared_.averages_tables() && !declared_.rotates();
   std::vector<Client::Update> pushes;
   for (const auto& [table, keys, updates] : parts) {
     if (!has_client || declared_.table(table.id()).exact) {
@@ -535,7 +516,7 @@ void RowCopies::take_changes_for_step(WorkerGeneration& generation) {
 }
 
 void RowCopies::take_replica(WorkerGeneration& generation, Replica& replica) {
-  // Rows of kReplicaRow floats have no gaps between them.
+  // The rows of a replica's table have no gaps between them.
   const auto overwrite = [&](Parameters& rows) {
     std::ranges::copy(replica.values, rows.direct(replica.table)->base);
   };
@@ -550,7 +531,7 @@ void RowCopies::take_replica(WorkerGeneration& generation, Replica& replica) {
     return overwrite(training);
   }
   // Tables sum the changes of all workers, whereas a replica must get their mean.
-  const uint32_t among = config_.sync.averages() ? 1 : generation.place().workers();
+  const uint32_t among = declared_.averages_tables() ? 1 : generation.place().workers();
   add(generation, replica.table, replica.keys, replica.values, replica.base.data(),
       1 / static_cast<float>(among));
 }
@@ -560,7 +541,7 @@ void RowCopies::show_replicas(WorkerGeneration& generation) {
     if (!replica.taken) continue;
     read(for_reading(generation), replica.table, replica.keys, replica.values);
     replica.shown =
-        config_.sync.averages() && position_.changed ? &generation.state->training() : nullptr;
+        declared_.averages_tables() && position_.changed ? &generation.state->training() : nullptr;
     if (!replica.shown) std::ranges::copy(replica.values, replica.base.begin());
     replica.taken = false;
     replica.ever_shown = true;

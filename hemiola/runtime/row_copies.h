@@ -12,7 +12,8 @@
 // pushed by then. Value and stamp travel together, so whoever repeats a block sees in each row
 // which of its pushes are already there.
 //
-// A replica, an array of parameters in the program's own memory, is exchanged in two stages: the
+// Under the schemes that cannot borrow its memory (program_replicas.h), a replica, which is an
+// array of parameters in the program, is trained in a table. It is exchanged in two stages: the
 // program's changes are *taken* into the engine's rows, and the engine's values are later *shown*,
 // that is, written into the program's memory.
 //
@@ -51,7 +52,7 @@ class RowCopies {
         withdraw_(std::move(withdraw)) {}
 
   // The calls of Run, Table and KeySampler.
-  void add_replica(const std::string& name, std::span<float> values);
+  void add_replica(TableId table, std::span<float> values);
   Pulled pull(TableId table, const Keys& keys, table::ReadKind kind);
   std::vector<Pulled> pull(std::span<const TableKeys> parts, table::ReadKind kind);
   Edited edit(TableId table, const Keys& keys);
@@ -80,9 +81,6 @@ class RowCopies {
   // adam_counts() over all workers and passes the sums to share_adam_counts().
   std::vector<double> adam_counts();
   void share_adam_counts(std::span<const double> sums);
-
-  // Adds the memory of this worker's replicas to `claimed`. Throws Error if it is there already.
-  void claim_replica_memory(std::set<const float*>& claimed) const;
 
   // These add what the program has changed to the engine's rows; a second call adds nothing.
   // push_edits() covers edited rows, and the others cover replicas too. take_changes_for_step()

@@ -79,8 +79,9 @@ Table Run::table(TableSpec spec, TableDetails details) {
   register_optimizer(*this, worker_, id);
   return {worker_.rows, id};
 }
-void Run::replica(const std::string& name, std::span<float> values) {
-  worker_.rows.add_replica(name, values);
+void Run::replica(const std::string& name, std::span<float> values, size_t statistics) {
+  const auto table_to_train = worker_.declared.add_replica(name, values, statistics);
+  if (table_to_train) worker_.rows.add_replica(*table_to_train, values);
 }
 
 ExactSteps Run::exact_steps(ExactModel model) {
@@ -188,13 +189,15 @@ std::vector<Metric> Run::evaluate(const Evaluation& evaluation) {
 }
 double Run::sum(double value) { return sum(std::vector{value})[0]; }
 std::vector<double> Run::sum(std::vector<double> values) {
-  return worker_.operations.run(
-      {.name = fmt::format("sum() of {}", values.size()), .values = std::move(values)});
+  return worker_.operations.run({.name = fmt::format("sum() of {}", values.size()),
+                                 .values = std::move(values),
+                                 .averages = !worker_.steps});
 }
 void Run::barrier() { worker_.operations.run({"barrier()"}); }
 
 uint64_t Run::count_rows(const Table& table) {
-  runtime::Operations::Call call{"count_rows()", fmt::format(" of table {}", table.id().value + 1)};
+  runtime::Operations::Call call{
+      "count_rows()", fmt::format(" of table {}", table.id().value + 1), {0}};
   call.work = [&](runtime::WorkerGeneration& generation) {
     call.values = {static_cast<double>(worker_.rows.count_owned_keys(generation, table.id()))};
   };
@@ -230,6 +233,7 @@ void Run::log(const std::vector<Metric>& metrics) { worker_.loops.log(metrics); 
 std::span<const EpochRecord> Run::history() const { return worker_.position.records; }
 EventStream& Run::events() { return *worker_.setup.events; }
 
+bool Run::averages() const { return worker_.setup.settings.averages(); }
 int Run::workers() const {
   return static_cast<int>(worker_.setup.settings.nodes() * worker_.setup.settings.workers());
 }

@@ -39,6 +39,7 @@ void warn(WorkerGeneration& generation, const std::string& line) {
 // Brings the model to rest on the nodes. Throws on a node whose part is not finite, before anything
 // is written or reported.
 void gather_finite_model(WorkerGeneration& generation) {
+  generation.prepare_saving_replicas();
   generation.state->gather();
   if (generation.is_first_of_node()) generation.state->require_finite_model();
 }
@@ -343,7 +344,7 @@ PartialEpoch RunFiles::progress_beyond_last_epoch(WorkerGeneration& generation, 
 }
 
 void RunFiles::fail_if_short_of_memory(WorkerGeneration& generation) {
-  const auto load = load_if_short_of_memory(generation, config_.sync.copies);
+  const auto load = load_if_short_of_memory(generation, declared_.copies_of_rows());
   if (!load) return;
   write_last_checkpoint(generation);
   const Checkpoints* checkpoints = generation.node.checkpoints;

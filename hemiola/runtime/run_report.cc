@@ -21,6 +21,7 @@ RunReport::RunReport(const NodeSetup& setup, const Flags& flags, const Declarati
   if (declared.description().kind != Description().kind)
     summary_.model = declared.description().kind;
   summary_.sync = scheme_text(config, declared);
+  summary_.averages_programs_memory = declared.borrows_replicas();
   summary_.world = simulated ? "sim" : "net";
   summary_.seed = config.seed;
   summary_.nodes = config.cluster.nodes;
@@ -135,7 +136,7 @@ void RunReport::announce_result() {
 }
 
 std::string scheme_text(const EngineConfig& config, const Declarations& declared) {
-  return declared.exact_steps() ? "exact" : sync_text(config.sync);
+  return declared.exact_steps() && !config.sync.averages() ? "exact" : sync_text(config.sync);
 }
 
 std::string sync_text(const SyncOptions& sync) {

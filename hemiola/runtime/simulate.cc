@@ -149,7 +149,7 @@ class Simulator {
     // All nodes share this process's memory, so they could share a replica by mistake. That of a
     // killed process stays allocated, because its program is unwound only at the end.
     for (const auto& worker : process.node().workers())
-      worker->rows.claim_replica_memory(replicas_);
+      worker->declared.claim_replica_memory(replicas_);
     return {process.take_core(), [&process](WorkerPort& port) { process.serve(port); }};
   }
 

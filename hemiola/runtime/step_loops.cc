@@ -40,18 +40,27 @@ void call_steps(WorkerGeneration& generation, steps::StepCall& call) {
 
 }  // namespace
 
-StepLoops::StepLoops(ExactModel model, WorkerSlot& slot, ProgramPosition& position,
-                     Operations& operations, RestartableLoops& loops, RunFiles& files)
+StepLoops::StepLoops(ExactModel model, const SyncOptions& sync, WorkerSlot& slot,
+                     ProgramPosition& position, Operations& operations, RestartableLoops& loops,
+                     RunFiles& files, ProgramReplicas& replicas)
     : model_(std::move(model)),
+      sync_(sync),
       slot_(slot),
       position_(position),
       operations_(operations),
       loops_(loops),
-      files_(files) {
+      files_(files),
+      replicas_(replicas) {
   operations.before_new_operation = [this](WorkerGeneration& generation) {
     require_outside_step("a collective operation");
     meet(generation);
   };
+  operations.tally = {.own = [this] { return is_local() ? local_.tally() : std::vector<double>(); },
+                      .settle =
+                          [this](std::span<const double> sums) {
+                            local_.settle_tally(
+                                sums, position_.epoch ? &position_.records.back() : nullptr);
+                          }};
   position.after_replay = [this] { load_state_if_reached(); };
   files.program_state = [this] {
     StateNote note = note_of_position();
@@ -81,9 +90,11 @@ bool StepLoops::is_up_to_date() {
 }
 
 StateNote StepLoops::note_of_position() const {
+  steps::OpenStep open = node_->open;
+  if (is_local()) open.step = steps_done();
   return {.model_digest = digest_of(model_),
           .pass = position_.pass,
-          .open = node_->open,
+          .open = std::move(open),
           .micro_batches = micro_batches_,
           .follows_operation = !position_.met_in_generation,
           .last_step = outcome_,
@@ -154,12 +165,15 @@ steps::Arrival StepLoops::arrival(WorkerGeneration& generation) const {
   if (generation.place().nodes > 1 && (check_is_due || !has_compared_model_)) {
     arrival.model_hash = model_hash();
   }
-  if (const Checkpoints* checkpoints = generation.node.checkpoints;
-      checkpoints && generation.is_leader()) {
-    const double now = generation.job_seconds();
-    arrival.wants_pause = checkpoints->is_overdue(now, now - last_pause_);
-  }
+  arrival.wants_pause = checkpoint_is_overdue(generation);
   return arrival;
+}
+
+bool StepLoops::checkpoint_is_overdue(WorkerGeneration& generation) const {
+  const Checkpoints* checkpoints = generation.node.checkpoints;
+  if (!checkpoints || !generation.is_leader()) return false;
+  const double now = generation.job_seconds();
+  return checkpoints->is_overdue(now, now - last_pause_);
 }
 
 bool StepLoops::meet(WorkerGeneration& generation) {
@@ -169,6 +183,7 @@ bool StepLoops::meet(WorkerGeneration& generation) {
   // come.
   if (generation.was_concluded) operations_.conclude(generation, generation.node.concluded);
   if (pending_) load_pending_state(generation);
+  replicas_.end_exchanges(generation);  // or others could wait for this worker in a round
   steps::Arrive arrive;
   arrive.arrival = arrival(generation);
   position_.met_in_generation = generation.node.number;
@@ -245,18 +260,48 @@ std::optional<uint64_t> StepLoops::next_step(Cursor& loop) {
   }
   operations_.require_outside_blocks("the next step");
   require_outside_step("the next step");
+  if (const auto examples = local_.take_trained_examples()) {
+    slot_.try_once([&](WorkerGeneration& generation) { replicas_.step(generation, *examples); });
+  }
   ++loop.index;
   return begin_step(loop);
 }
 
 std::optional<uint64_t> StepLoops::begin_step(Cursor& loop) {
-  loop.is_open = loop.index < loop.count;
+  const bool is_last = loop.index >= loop.count;
+  // The program expects the averaged model after a loop of local steps, so that ends with a pause.
+  loop.is_open = !is_last || (is_local() && position_.counters.pause_is_due);
   current_ = loop;
-  files_.share_of_steps = loop.is_open ? static_cast<double>(loop.index) / loop.count : 1;
+  files_.share_of_steps = is_last ? 1 : static_cast<double>(loop.index) / loop.count;
   make_restart_point(loop);
   if (!loop.is_open) return std::nullopt;
   if (position_.counters.pause_is_due) pause(loop);
+  if (is_last) return begin_step(loop);
+  if (sync_.averages() && !is_local() && warm_start_is_over(loop)) go_over_to_local_steps(loop);
   return loop.index;
+}
+
+bool StepLoops::warm_start_is_over(const Cursor& loop) const {
+  // A checkpoint of exact steps is replayed as it was written.
+  if (pending_ && pending_->is_checkpoint &&
+      (steps_done() < pending_->note.open.step || position_.pass < pending_->note.pass)) {
+    return false;
+  }
+  const AverageOptions& options = sync_.average;
+  if (options.rule.kind != AverageRule::Kind::diloco) return true;
+  const double planned = double{1} * loop.count * (position_.epoch ? position_.epoch->count : 1);
+  return static_cast<double>(steps_done()) >=
+         std::min<double>(std::round(options.warm_start * planned), options.warm_start_limit);
+}
+
+// The meeting of this operation compares the models, so all workers start from the same one.
+void StepLoops::go_over_to_local_steps(const Cursor& loop) {
+  position_.counters.steps_are_local = true;
+  has_compared_model_ = false;
+  operations_.run({.name = "the start of local steps",
+                   .work = [this](WorkerGeneration&) { node_->accumulator.release_memory(); },
+                   .may_stop = false});
+  make_restart_point(loop);
 }
 
 void StepLoops::make_restart_point(const Cursor& loop) {
@@ -302,7 +347,33 @@ std::optional<uint32_t> StepLoops::first_micro_batch(uint32_t count) {
     return std::nullopt;
   }
   micro_batches_ = count;
+  if (is_local()) begin_local_step();
   return next_micro_batch();
+}
+
+// The scheme is suspended in a new generation until the models have been averaged in a pause.
+void StepLoops::begin_local_step() {
+  has_compared_model_ = true;  // from now on the models differ
+  slot_.until_done([&](WorkerGeneration& generation) {
+    if (generation.was_concluded) operations_.conclude(generation, generation.node.concluded);
+    if (pending_) load_pending_state(generation);
+    steps::TakeShare take;
+    take.begun = {steps_done(), micro_batches_,
+                  !generation.averaging.is_running || checkpoint_is_overdue(generation)};
+    call_steps(generation, take);
+    take.pause_follows = take.pause_follows || current_.index + 1 == current_.count;
+    local_.begin(take);
+    generation.has_final_checkpoint = false;
+    generation.node.first_pass.reset();
+  });
+}
+
+std::optional<uint32_t> StepLoops::next_local_micro_batch() {
+  computing_ = local_.next(upcoming_);
+  if (computing_) return computing_;
+  end_step(local_.end(outcome_));
+  slot_.try_once([&](WorkerGeneration& generation) { report_progress(generation); });
+  return std::nullopt;
 }
 
 std::optional<uint32_t> StepLoops::next_micro_batch() {
@@ -310,6 +381,7 @@ std::optional<uint32_t> StepLoops::next_micro_batch() {
     throw Error(fmt::format("micro-batch {} of step {} has ended without a call of contribute()",
                             *computing_, steps_done() + 1));
   }
+  if (is_local()) return next_local_micro_batch();
   slot_.until_done([&](WorkerGeneration& generation) {
     steps::NextMicroBatch next;
     next.step = steps_done();
@@ -329,11 +401,11 @@ std::optional<uint32_t> StepLoops::next_micro_batch() {
 
 void StepLoops::require_valid(const Contribution& contribution) const {
   if (!computing_) throw Error("call contribute() once in each iteration of micro_batches()");
-  if (contribution.tensors.size() != model_.tensors.size()) {
+  if (!is_local() && contribution.tensors.size() != model_.tensors.size()) {
     throw Error(fmt::format("a contribution has {} tensors, but the model has declared {}",
                             contribution.tensors.size(), model_.tensors.size()));
   }
-  for (size_t t = 0; t < model_.tensors.size(); ++t) {
+  for (size_t t = 0; t < model_.tensors.size() && !is_local(); ++t) {
     const size_t size = contribution.tensors[t].size();
     if (size == 0 || size == model_.tensors[t].size) continue;
     throw Error(fmt::format("the contribution to `{}` has {} values, but was declared with {}",
@@ -348,6 +420,11 @@ void StepLoops::require_valid(const Contribution& contribution) const {
 bool StepLoops::contribute(const Contribution& contribution) {
   require_valid(contribution);
   const uint32_t index = *std::exchange(computing_, std::nullopt);
+  if (is_local()) {
+    local_.add(contribution);
+    slot_.try_once([&](WorkerGeneration& now) { now.charges.step(contribution.examples); });
+    return true;
+  }
   bool is_charged = false, is_added = false;
   slot_.until_done([&](WorkerGeneration& generation) {
     if (is_added) return;  // the node has told the new leader of it
@@ -373,7 +450,7 @@ void StepLoops::end_step(steps::StepOutcome outcome) {
   position_.counters.pause_is_due = position_.counters.pause_is_due || outcome_.pause;
   position_.met_in_generation.reset();
   files_.share_of_steps = (current_.index + 1.0) / current_.count;
-  if (!position_.epoch) return;
+  if (!position_.epoch || is_local()) return;
   EpochRecord& record = position_.records.back();
   const StepTotals& totals = outcome_.totals;
   record.samples += totals.examples;
@@ -384,7 +461,13 @@ void StepLoops::end_step(steps::StepOutcome outcome) {
 }
 
 void StepLoops::report_progress(WorkerGeneration& generation) {
-  const uint64_t examples = generation.node.examples_done += outcome_.totals.examples;
+  // Of a local step, only this node's share is known.
+  const uint64_t in_step =
+      is_local() && outcome_.micro_batches > 0
+          ? outcome_.totals.examples * local_.micro_batches_of_step() / outcome_.micro_batches
+          : outcome_.totals.examples;
+  if (in_step > 0) examples_in_step_ = in_step;
+  const uint64_t examples = generation.node.examples_done += examples_in_step_;
   RunReport* report = generation.report();
   if (!report || !report->events().wants_progress()) return;
   LiveState live{.epoch = position_.epoch ? position_.epoch->index + 1 : 1,
@@ -396,7 +479,7 @@ void StepLoops::report_progress(WorkerGeneration& generation) {
     live.samples_per_second = static_cast<double>(examples) / seconds;
     const double steps_left = (live.epochs - live.epoch + 1 - live.epoch_share) * current_.count;
     live.seconds_left =
-        steps_left * static_cast<double>(outcome_.totals.examples) / live.samples_per_second;
+        steps_left * static_cast<double>(examples_in_step_) / live.samples_per_second;
   }
   report->progress(live);
 }

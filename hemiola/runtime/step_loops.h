@@ -13,6 +13,10 @@
 // the state at the first step or collective operation that the job has not completed, and the new
 // process keeps it until it gets there. A checkpoint is written either at such a position too, or
 // directly after a collective operation.
+//
+// Under an averaging scheme the steps are *local* (local_steps.h), after the scheme's warm start.
+// The programs are then at different steps, and meet only at collective operations. A new process
+// gets its state at one of these, and the job makes a pause between two steps for that purpose.
 #pragma once
 
 #include <cstdint>
@@ -22,6 +26,7 @@
 #include <vector>
 
 #include "hemiola/exact_steps.h"
+#include "hemiola/runtime/local_steps.h"
 #include "hemiola/runtime/restartable_loops.h"
 #include "hemiola/runtime/state_note.h"
 #include "hemiola/steps/calls.h"
@@ -43,8 +48,9 @@ class StepLoops {
     size_t epoch_records = 0;  // the number of recorded epochs when it began; identifies its epoch
   };
 
-  StepLoops(ExactModel model, WorkerSlot& slot, ProgramPosition& position, Operations& operations,
-            RestartableLoops& loops, RunFiles& files);
+  StepLoops(ExactModel model, const SyncOptions& sync, WorkerSlot& slot, ProgramPosition& position,
+            Operations& operations, RestartableLoops& loops, RunFiles& files,
+            ProgramReplicas& replicas);
 
   // Gets the state of the running job, or of its checkpoint. It is called when the program first
   // needs the job.
@@ -68,6 +74,7 @@ class StepLoops {
   uint64_t steps_done() const { return position_.counters.steps; }
   uint32_t loop_number() const { return current_.number; }
   bool is_up_to_date();
+  bool is_local() const { return replicas_.are_in_use(); }
 
  private:
   // A state that this process has yet to load.
@@ -86,6 +93,12 @@ class StepLoops {
   void make_restart_point(const Cursor& loop);
   // Runs a collective operation between two steps, where the job can stop or write a checkpoint.
   void pause(const Cursor& loop);
+  // Whether a checkpoint is due, so that this worker should ask for a pause.
+  bool checkpoint_is_overdue(WorkerGeneration& generation) const;
+  bool warm_start_is_over(const Cursor& loop) const;
+  void go_over_to_local_steps(const Cursor& loop);
+  void begin_local_step();
+  std::optional<uint32_t> next_local_micro_batch();
   void require_outside_step(std::string_view name) const;
   void require_valid(const Contribution& contribution) const;
   void end_step(steps::StepOutcome outcome);
@@ -104,6 +117,7 @@ class StepLoops {
   uint64_t model_hash() const;
 
   const ExactModel model_;
+  const SyncOptions& sync_;
   WorkerSlot& slot_;
   ProgramPosition& position_;
   Operations& operations_;
@@ -122,8 +136,11 @@ class StepLoops {
   uint32_t micro_batches_ = 0;         // of the step that the program is in; 0 outside of steps
   std::optional<uint32_t> computing_;  // the micro-batch that it has yet to contribute
   std::vector<UpcomingMicroBatch> upcoming_;
-  steps::StepOutcome outcome_;  // of the last step
+  steps::StepOutcome outcome_;     // of the last step
+  uint64_t examples_in_step_ = 0;  // of all workers, for the progress display
   RunFiles& files_;
+  ProgramReplicas& replicas_;
+  LocalSteps local_;
 };
 
 }  // namespace hemiola::runtime

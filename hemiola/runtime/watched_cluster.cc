@@ -54,6 +54,9 @@ void WatchedCluster::sample_waits(Instant now) {
   set_waited(counted_);
   if (!reports_stragglers) return;
   if (const auto line = stragglers_.observe(waited(), now)) events_.text(*line + "\n");
+  if (const auto share = communication_.observe(waited(), now)) {
+    events_.emit(advise_on_communication(*share, sharing));
+  }
 }
 
 }  // namespace hemiola::runtime

@@ -2,7 +2,8 @@
 // need and simulated ones do not.
 //
 // It measures how long this node's workers wait for other nodes. Heartbeats distribute these times,
-// and the node for which the others keep waiting is reported as a straggler. It also calls
+// and the node for which the others keep waiting is reported as a straggler. If all of them keep
+// waiting, the run is reported as bound by communication. It also calls
 // `on_blocked` when the job cannot continue, so that the node can write an emergency checkpoint.
 #pragma once
 
@@ -13,6 +14,7 @@
 #include "hemiola/cluster/state_machine.h"
 #include "hemiola/core/worker_port.h"
 #include "hemiola/events.h"
+#include "hemiola/report/communication.h"
 #include "hemiola/report/stalls.h"
 
 namespace hemiola::runtime {
@@ -32,6 +34,7 @@ class WatchedCluster final : public ClusterStateMachine {
 
   std::function<void(BlockedJob)> on_blocked;  // called in the event loop's thread
   std::atomic<bool> reports_stragglers{true};
+  SharingOfModel sharing;  // for the advice; set before the workers start
   // Whether this class emits the event StopRequested at the next request to stop the job. The
   // thread that receives signals must not emit it, because a listener may block, and a second
   // signal must still end the process.
@@ -55,6 +58,7 @@ class WatchedCluster final : public ClusterStateMachine {
   Duration last_mean_;  // the mean waiting time of the workers at the last sample
   Duration counted_;    // the same, without the periods in which this process was suspended
   StragglerDetector stragglers_;
+  CommunicationDetector communication_;
 };
 
 }  // namespace hemiola::runtime

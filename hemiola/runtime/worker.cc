@@ -44,15 +44,17 @@ Worker::Worker(const NodeSetup& node_setup, uint32_t worker_id, WorkerHost host)
         slot.until_done([this](WorkerGeneration& generation) {
           rows.take_changes(generation);
           rows.show_replicas(generation);
+          replicas.start(generation);
           if (steps) steps->fetch_state(generation);
         });
       }),
       rows(setup.engine(), id, declared, slot, position,
            [this](WorkerGeneration& generation) { withdraw(generation); }),
+      replicas(declared, position),
       files(setup.engine(), declared, position),
       expiry(declared),
-      operations(id, slot, position, rows, files, expiry),
-      blocks(setup.engine(), declared, slot, position, rows, operations, files, expiry),
+      operations(id, slot, position, rows, replicas, files, expiry),
+      blocks(setup.engine(), declared, slot, position, rows, replicas, operations, files, expiry),
       loops(slot, position, operations, files),
       host_(std::move(host)) {}
 
@@ -60,6 +62,7 @@ void Worker::serve(WorkerPort& port, NodeGeneration& node) {
   WorkerGeneration generation(port, node, declared, position);
   try {
     generation.after_step = [](size_t) {};
+    generation.prepare_saving_replicas = [&] { replicas.prepare_saving(generation); };
     generation.begin();
     blocks.begin_generation(generation);
     if (RunReport* report = generation.report()) report->begin_generation(generation);
@@ -84,6 +87,9 @@ void Worker::run_program(const std::function<void(Run&)>& work) {
     rows.forget_replicas();
     if (steps && !result) {
       throw Error("a program with exact steps must call finish() while its model still exists");
+    }
+    if (declared.borrows_replicas() && !result) {
+      throw Error("a program with replicas must call finish() while they still exist");
     }
     if (!result) finish();
   } catch (const std::exception& error) {
@@ -141,7 +147,8 @@ Result Worker::finish() {
 
 StepLoops& Worker::add_exact_steps(ExactModel model) {
   declared.add_exact_steps(model);
-  return steps.emplace(std::move(model), slot, position, operations, loops, files);
+  return steps.emplace(std::move(model), setup.engine().sync, slot, position, operations, loops,
+                       files, replicas);
 }
 
 void Worker::once(const std::function<void()>& action) {

@@ -71,6 +71,7 @@ class Worker {
   ProgramPosition position;
   WorkerSlot slot;
   RowCopies rows;
+  ProgramReplicas replicas;
   RunFiles files;
   ExpirySchedule expiry;
   Operations operations;

@@ -78,6 +78,11 @@ std::vector<Exponent> Accumulator::add(std::span<const std::span<const float>> t
 
 void Accumulator::clear() { has_sum_.assign(has_sum_.size(), false); }
 
+void Accumulator::release_memory() {
+  sums_.release(0, sums_.size());
+  result_.release(0, result_.size());
+}
+
 bool Accumulator::has_sums_in(Chunk chunk, const StepOutcome& outcome) const {
   bool any = false;
   for_each_tensor_in(chunk, [&](size_t tensor, Chunk) { any |= has_sum(outcome.largest[tensor]); });

@@ -43,6 +43,8 @@ class Accumulator {
                             std::span<const Range> ranges, uint32_t terms);
   // Sets the node's sum to zero. It takes no time, because the next add() overwrites the memory.
   void clear();
+  // Gives the memory back, because no further step is exact. Results then read as zeros.
+  void release_memory();
 
   // Whether any tensor that overlaps the chunk has a sum in this step. `outcome` holds everything
   // that the nodes have agreed about the step, except for the tensors.

@@ -5,7 +5,7 @@
 // A new process begins with FetchState. At each step and collective operation, a program calls
 // Arrive, and again after each change of the set of nodes. In a step it then repeats
 // NextMicroBatch, ClaimMicroBatch and ReportMicroBatch until the step is *committed*, which means
-// that every node has its result.
+// that every node has its result. In a local step it calls only TakeShare.
 #pragma once
 
 #include <cstddef>
@@ -20,7 +20,7 @@
 
 namespace hemiola::steps {
 
-enum class Op : uint8_t { fetch_state, arrive, give_state, next, claim, report };
+enum class Op : uint8_t { fetch_state, arrive, give_state, next, claim, report, take_share };
 
 struct StepCall : Call {
   explicit StepCall(Op o) : Call(StateMachineId::steps), op(o) {}
@@ -79,6 +79,15 @@ struct ClaimMicroBatch : StepCall {
 struct ReportMicroBatch : StepCall {
   ReportMicroBatch() : StepCall(Op::report) {}
   MicroBatchReport report;
+};
+
+// Reports that the program has come to a local step, and waits until that step is planned.
+struct TakeShare : StepCall {
+  TakeShare() : StepCall(Op::take_share) {}
+  LocalStepBegun begun;
+
+  Share share, next_share;     // out: of this step, and as far as it is known of the next one
+  bool pause_follows = false;  // out
 };
 
 }  // namespace hemiola::steps

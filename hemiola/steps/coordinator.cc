@@ -28,8 +28,11 @@ void Coordinator::on_message(const Envelope& message, Instant now, Outbox& out) 
       break;
     case Kind::state_received:
       meeting_.on_state_received(message.from);
+      planner_->set_has_model(message.from, true);
       cluster_.defer_departures(!meeting_.all_have_model());
       break;
+    case Kind::local_step_begun:
+      return on_local_step(message.from, decode<LocalStepBegun>(message.body), out);
     case Kind::claim:
       on_claim(message.from, decode<Claim>(message.body), now, out);
       break;
@@ -70,9 +73,31 @@ void Coordinator::resume(Outbox& out) {
     if (progress_of(entry) != progress_of(*furthest)) continue;
     for (MicroBatchReport& report : entry.second.added) add_report(std::move(report));
   }
+  resume_planning(out);
   statuses_.clear();
   cluster_.defer_departures(!meeting_.all_have_model());
   send_to_all(Kind::open_step, encode(open_), out);
+}
+
+void Coordinator::resume_planning(Outbox& out) {
+  LocalPlanning furthest;
+  for (const auto& [node, status] : statuses_) {
+    furthest.planned_steps = std::max(furthest.planned_steps, status.planning.planned_steps);
+    furthest.pause_at = std::max(furthest.pause_at, status.planning.pause_at);
+  }
+  if (options_.tuning.sabotage == Sabotage::forgets_plans) furthest.planned_steps = 0;
+  planner_.emplace(nodes_, furthest);
+  for (const auto& [node, status] : statuses_) planner_->set_has_model(node, status.has_model);
+  if (furthest.planned_steps == 0) return;
+  send_to_all(Kind::local_step_plan, encode(LocalStepPlan{furthest, {}}), out);
+}
+
+void Coordinator::on_local_step(NodeId node, LocalStepBegun begun, Outbox& out) {
+  require_well_formed(planner_.has_value());
+  begun.wants_pause = begun.wants_pause || cluster_.is_stopping();
+  for (const auto& [to, plan] : planner_->on_step_begun(node, begun)) {
+    out.send(to, Kind::local_step_plan, encode(plan));
+  }
 }
 
 void Coordinator::on_arrival(NodeId node, const Arrival& arrival, Outbox& out) {

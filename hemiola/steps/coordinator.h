@@ -7,6 +7,8 @@
 // step, then all have the summed gradients of that step, so the others commit it too. The
 // micro-batches that the surviving nodes have added to their sums in the current ("open") step stay
 // valid, and only the rest is assigned again.
+//
+// Local steps have no sum and no commit, so for them it only passes messages to a LocalPlanner.
 #pragma once
 
 #include <functional>
@@ -17,6 +19,7 @@
 #include <vector>
 
 #include "hemiola/core/state_machine.h"
+#include "hemiola/steps/local_planner.h"
 #include "hemiola/steps/meeting.h"
 #include "hemiola/steps/options.h"
 #include "hemiola/steps/scheduler.h"
@@ -45,6 +48,8 @@ class Coordinator {
 
  private:
   void resume(Outbox& out);  // continues from the statuses of all nodes
+  void resume_planning(Outbox& out);
+  void on_local_step(NodeId node, LocalStepBegun begun, Outbox& out);
   // An Arrival says that a node's training code has reached a step or a collective operation.
   void on_arrival(NodeId node, const Arrival& arrival, Outbox& out);
   // A Claim asks whether a node may add a micro-batch, which another node may have computed too.
@@ -66,6 +71,7 @@ class Coordinator {
   const ClusterLink cluster_;
   Meeting meeting_;  // tracks the nodes' Arrivals
   MicroBatchScheduler scheduler_;
+  std::optional<LocalPlanner> planner_;                  // once all nodes have sent their status
   std::vector<std::pair<NodeId, StepStatus>> statuses_;  // until all nodes have sent theirs
   bool has_failed_ = false;
   std::optional<Instant> timer_;  // the earliest one that has not fired

@@ -27,12 +27,14 @@ void StepStatus::write(Writer& out) const {
   open.write(out);
   out.put(static_cast<uint32_t>(added.size()));
   for (const MicroBatchReport& report : added) report.write(out);
+  out.put(planning);
 }
 StepStatus StepStatus::read(Reader& in) {
-  StepStatus status{in.get<bool>(), OpenStep::read(in), {}};
+  StepStatus status{in.get<bool>(), OpenStep::read(in), {}, {}};
   for (auto left = in.get<uint32_t>(); left > 0 && in.ok(); --left) {
     status.added.push_back(MicroBatchReport::read(in));
   }
+  status.planning = in.get<LocalPlanning>();
   return status;
 }
 
@@ -72,5 +74,13 @@ StepOutcome StepOutcome::read(Reader& in) {
           in.get_all<Exponent>(),
           in.get<bool>()};
 }
+
+void LocalStepBegun::write(Writer& out) const { out.put(step).put(micro_batches).put(wants_pause); }
+LocalStepBegun LocalStepBegun::read(Reader& in) {
+  return {in.get<uint64_t>(), in.get<uint32_t>(), in.get<bool>()};
+}
+
+void LocalStepPlan::write(Writer& out) const { out.put(planning).put(share); }
+LocalStepPlan LocalStepPlan::read(Reader& in) { return {in.get<LocalPlanning>(), in.get<Share>()}; }
 
 }  // namespace hemiola::steps

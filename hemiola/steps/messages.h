@@ -48,12 +48,20 @@ struct MicroBatchReport {
   static MicroBatchReport read(Reader& in);
 };
 
+// How far local steps have been planned (local_planner.h).
+struct LocalPlanning {
+  uint64_t planned_steps = 0;  // all steps below this one
+  // The programs pause when they have done this many steps, to average their models. 0: never.
+  uint64_t pause_at = 0;
+};
+
 // Kind::step_status, node -> leader, after each change of the set of nodes: how far the node has
 // come.
 struct StepStatus {
   bool has_model = false;  // false in a new process, until it has received the state
   OpenStep open;
   std::vector<MicroBatchReport> added;  // in the open step
+  LocalPlanning planning;
 
   void write(Writer& out) const;
   static StepStatus read(Reader& in);
@@ -125,6 +133,39 @@ struct StepOutcome {
 
   void write(Writer& out) const;
   static StepOutcome read(Reader& in);
+};
+
+// Kind::local_step_begun, node -> leader: the node's program has come to a local step.
+struct LocalStepBegun {
+  uint64_t step = 0;
+  uint32_t micro_batches = 0;  // of the whole step
+  bool wants_pause = false;
+
+  void write(Writer& out) const;
+  static LocalStepBegun read(Reader& in);
+};
+
+// The micro-batches `first` to `end` - 1 of a step that has `total`.
+struct Share {
+  uint32_t first = 0, end = 0, total = 1;
+
+  bool empty() const { return first == end; }
+  // The same part of a step that has turned out to have another number of micro-batches.
+  Share of(uint32_t micro_batches) const {
+    const auto scaled = [&](uint64_t n) {
+      return static_cast<uint32_t>(n * micro_batches / total);
+    };
+    return {scaled(first), scaled(end), micro_batches};
+  }
+};
+
+// Kind::local_step_plan, leader -> node: the node's share of the last step that is planned.
+struct LocalStepPlan {
+  LocalPlanning planning;
+  Share share;
+
+  void write(Writer& out) const;
+  static LocalStepPlan read(Reader& in);
 };
 
 // Three messages have no body. Kind::proceed, leader -> node, lets a program continue after its

@@ -11,6 +11,7 @@
 // - The program uses the result after the commit of a step, until it reaches the next step.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <vector>
 
@@ -48,6 +49,10 @@ struct NodeSteps {
   // Set while the accumulator has the whole result of the open step, which is not committed yet.
   std::optional<StepOutcome> uncommitted;
   StepOutcome committed;  // of the step before the open one
+
+  // Local steps (local_planner.h), which leave all of the above but the state alone.
+  LocalPlanning planning;
+  std::map<uint64_t, Share> shares;  // by step, from the program's current one on
 };
 
 }  // namespace hemiola::steps

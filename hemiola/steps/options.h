@@ -17,6 +17,7 @@ enum class Sabotage : uint8_t {
   forgets_added,       // after the set of nodes changes, a node does not say what it has added
   commits_early,       // a step counts as complete as soon as one node has its result
   ignores_overflow,    // a step is not repeated if its values do not fit the fixed-point range
+  forgets_plans,       // after the set of nodes changes, local steps are planned a second time
 };
 
 // How large messages are. Tests make them small, so that a small model needs many of them.

@@ -44,7 +44,7 @@ void StepStateMachine::on(Event& event, Instant now, Outbox& out) {
 }
 
 void StepStateMachine::send_status(Outbox& out) {
-  StepStatus status{steps_.has_model, steps_.open, steps_.added};
+  StepStatus status{steps_.has_model, steps_.open, steps_.added, steps_.planning};
   if (steps_.options.tuning.sabotage == Sabotage::forgets_added) status.added.clear();
   out.send(kLeader, Kind::step_status, encode(status));
 }
@@ -67,6 +67,8 @@ void StepStateMachine::on_message(const Envelope& message, Instant now, Outbox& 
       // The program has brought from an earlier generation the very micro-batch that it was given.
       if (assignment_ && assignment_->index == claim_answer_->index) assignment_.reset();
       return;
+    case Kind::local_step_plan:
+      return on_plan(decode<LocalStepPlan>(message.body));
     case Kind::begin_sum:
       return on_begin_sum(decode<StepOutcome>(message.body), out);
     case Kind::partial_sum:
@@ -109,6 +111,13 @@ void StepStateMachine::on_begin_sum(StepOutcome outcome, Outbox& out) {
   sum_.begin(outcome_of_sum_, steps_.open.ranges, !steps_.added.empty(), out);
 }
 
+void StepStateMachine::on_plan(const LocalStepPlan& plan) {
+  const auto& [first, end, total] = plan.share;
+  require_well_formed(plan.planning.planned_steps > 0 && first <= end && end <= total && total > 0);
+  steps_.planning = plan.planning;
+  if (!plan.share.empty()) steps_.shares[plan.planning.planned_steps - 1] = plan.share;
+}
+
 // A node that has the model must also know the open step, because it may be the only one to
 // survive.
 void StepStateMachine::keep_received_state(Outbox& out) {
@@ -136,6 +145,8 @@ bool StepStateMachine::serve(StepCall& call, Outbox& out) {
     }
     case Op::claim:
       return serve_claim(static_cast<ClaimMicroBatch&>(call), out);
+    case Op::take_share:
+      return serve_share(static_cast<TakeShare&>(call), out);
     case Op::report:
       out.send(kLeader, Kind::micro_batch_added,
                encode(static_cast<ReportMicroBatch&>(call).report));
@@ -178,6 +189,24 @@ bool StepStateMachine::serve_claim(ClaimMicroBatch& call, Outbox& out) {
   if (!claim_answer_) return false;
   call.claim = *std::exchange(claim_answer_, std::nullopt);
   has_claimed_ = false;
+  return true;
+}
+
+bool StepStateMachine::serve_share(TakeShare& call, Outbox& out) {
+  const uint64_t step = call.begun.step;
+  if (!std::exchange(has_begun_, true)) {
+    out.send(kLeader, Kind::local_step_begun, encode(call.begun));
+  }
+  if (steps_.planning.planned_steps <= step) return false;
+  has_begun_ = false;
+  auto& shares = steps_.shares;
+  shares.erase(shares.begin(), shares.lower_bound(step));
+  const auto share_of = [&](uint64_t number) {
+    return shares.contains(number) ? shares[number].of(call.begun.micro_batches) : Share{};
+  };
+  call.share = share_of(step);
+  call.next_share = share_of(step + 1);
+  call.pause_follows = steps_.planning.pause_at == step + 1;
   return true;
 }
 

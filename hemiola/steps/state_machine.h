@@ -17,6 +17,8 @@
 // Steps 3 and 4 need nothing from the programs, so a node whose program is still busy with a
 // duplicated micro-batch delays nobody.
 //
+// Local steps use only the meetings of this protocol, and a plan of their own (local_planner.h).
+//
 // A state machine lives for one *generation*, the time between two changes of the set of nodes (the
 // members), and starts from what its predecessor has left in NodeSteps, the node's lasting state of
 // this protocol. coordinator.h explains how the leader finds out where the job is.
@@ -54,6 +56,7 @@ class StepStateMachine : public StateMachine {
   void on_message(const Envelope& message, Instant now, Outbox& out);
   void on_open_step(OpenStep open);
   void on_begin_sum(StepOutcome outcome, Outbox& out);
+  void on_plan(const LocalStepPlan& plan);
   void keep_received_state(Outbox& out);
 
   // Each of these takes the program's call (its blocking request to this state machine) as far as
@@ -62,6 +65,7 @@ class StepStateMachine : public StateMachine {
   bool serve_arrival(Arrive& call, Outbox& out);
   bool serve_state(GiveState& call, Outbox& out);
   bool serve_claim(ClaimMicroBatch& call, Outbox& out);
+  bool serve_share(TakeShare& call, Outbox& out);
 
   NodeSteps& steps_;
   const NodeId self_;
@@ -77,6 +81,7 @@ class StepStateMachine : public StateMachine {
   StepCall* call_ = nullptr;  // in which the program waits
   bool has_arrived_ = false;  // the leader has been told, and the program has not proceeded yet
   bool has_claimed_ = false;  // the leader has been asked, and the program has no answer yet
+  bool has_begun_ = false;    // the same for the share of a local step
 
   // From the leader, until the program takes them.
   bool knows_open_step_ = false;  // no call is served until this is set

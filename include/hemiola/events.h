@@ -123,6 +123,13 @@ struct WaitingForDiskSpace {
   double seconds = 0;  // how long it waits at most (the setting cluster.patience_s)
 };
 
+// Every node has spent most of the run so far waiting for messages. It is emitted at most once.
+struct CommunicationBound {
+  double share = 0;           // of the time, on the node that has waited least
+  std::string scheme_to_try;  // one that communicates less; empty if there is none
+  std::string advice;         // for people
+};
+
 // This process was asked to stop, for example with Ctrl-C, and has begun to shut down gracefully.
 // If Hemiola's supervisor process has started the job's nodes (launch.h), the supervisor emits this
 // event.
@@ -168,8 +175,8 @@ struct TextOutput {
 
 using RunEvent =
     std::variant<RunStarted, Progress, EpochFinished, NodesChanged, ActivityStarted, ActivityEnded,
-                 ModelSaved, CheckpointSaved, NodeKilled, WaitingForDiskSpace, StopRequested,
-                 TrialFinished, RunFinished, RunFailed, LogMessage, TextOutput>;
+                 ModelSaved, CheckpointSaved, NodeKilled, WaitingForDiskSpace, CommunicationBound,
+                 StopRequested, TrialFinished, RunFinished, RunFailed, LogMessage, TextOutput>;
 
 using EventListener = std::function<void(const RunEvent&)>;
 

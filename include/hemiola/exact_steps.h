@@ -28,7 +28,24 @@
 // ExactModel::load then overwrites the model, at the same point in the program at which another
 // worker saved it.
 //
-// docs/protocols/exact-steps.md explains the protocol. Thread safety: as for Run.
+// Under an averaging scheme such as "diloco" or "gossip", the same loops take *local steps*, which
+// need no message from other workers. A worker then updates its model with the gradient of its own
+// micro-batches, if it has had any, and the scheme averages the models between the steps:
+//
+//   for (uint64_t step : exact.steps(steps_per_epoch)) {
+//     for (uint32_t micro_batch : exact.micro_batches(32)) {
+//       ...
+//       if (exact.is_local()) add(own_gradient, gradient);
+//     }
+//     update(weights, exact.is_local() ? own_gradient : exact.result(0));
+//   }
+//
+// Every worker still goes through every step, so a schedule of the learning rate follows the whole
+// job. The models become their exact mean when the loop of steps ends, and in every collective
+// operation other than sum().
+//
+// docs/protocols/exact-steps.md and local-steps.md explain the protocols. Thread safety: as for
+// Run.
 #pragma once
 
 #include <cstddef>
@@ -60,6 +77,16 @@ enum class SumPrecision : uint8_t {
   float32,  // needs two thirds of the traffic and memory, but the last bits depend on timing
 };
 
+// The part of a model that is averaged under an averaging scheme. It is used like Run::replica(),
+// but need not start equal in all workers.
+struct AveragedValues {
+  std::span<float> values;
+  size_t statistics = 0;
+  // Optional, for a model that is kept elsewhere, such as on a GPU: the first is called before the
+  // engine uses `values`, and the second when it may have changed them.
+  std::function<void()> copy_from_model = {}, copy_to_model = {};
+};
+
 // The state that all workers keep equal by applying the same updates: the model, its optimizer, and
 // whatever else the steps change. The functions are called on the thread that runs the training
 // loop, from within micro_batches() or a collective operation (see run.h), and must not use the
@@ -82,11 +109,14 @@ struct ExactModel {
   // that are never sent. A node that differs is refused.
   std::string identity = {};
   std::string state_file = "state.bin";  // the file of a checkpoint that has the bytes of `save`
+
+  AveragedValues averaged = {};  // needed if Run::averages()
 };
 
 // What one micro-batch adds to a step.
 struct Contribution {
   // One for each of ExactModel::tensors. It is empty if the micro-batch has not used that tensor.
+  // A local step ignores them.
   std::vector<std::span<const float>> tensors;
   uint64_t examples = 0;
   // The weight in the mean, for example the number of tokens. A negative one stands for `examples`.
@@ -96,7 +126,8 @@ struct Contribution {
   std::vector<double> values = {};
 };
 
-// The totals over all micro-batches of a step. `values` are weighted means.
+// The totals over all micro-batches of a step. `values` are weighted means. Those of a local step
+// are over this worker's micro-batches; if it has had none, `values` stay those of its last step.
 struct StepTotals {
   uint64_t examples = 0;
   double weight = 0;
@@ -129,9 +160,11 @@ class ExactSteps {
 
   // The result of the last step for a tensor, valid until micro_batches() is called again. The
   // program may change it in place. It is empty if no micro-batch has used the tensor, and all NaN
-  // if a contribution to it was not finite.
+  // if a contribution to it was not finite. After a local step it is always empty.
   std::span<float> result(size_t tensor) const;
   const StepTotals& totals() const;
+  // Whether the current step is a local one. Under "diloco" the first steps are exact.
+  bool is_local() const;
 
   // The micro-batches that this worker will probably get next, in order, so that it can prefetch
   // their data.

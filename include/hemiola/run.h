@@ -94,9 +94,15 @@ class Run {
   Table table(const std::string& name, const TableShape& shape);
   Table table(TableSpec spec, TableDetails details = {});
   // Registers `values` as this worker's copy of a dense model. The program computes in it, and
-  // step() averages it with the other workers' copies when the scheme says so. It must start equal
-  // in all workers, and its memory must stay valid until finish().
-  void replica(const std::string& name, std::span<float> values);
+  // step() averages it with the other workers' copies when the scheme says so. After a collective
+  // operation all copies are their exact mean. It must start equal in all workers, and its memory
+  // must stay valid until finish().
+  //
+  // Averaging schemes other than "merge" work directly on this memory while the program is in a
+  // call. They then apply only to the replicas, and the program's tables are on the parameter
+  // server under "async". The last `statistics` values are not trained, as the running variance of
+  // batch normalisation is not, and these schemes average them only in collective operations.
+  void replica(const std::string& name, std::span<float> values, size_t statistics = 0);
   // Declares a model that is trained in exact steps: synchronous steps whose result does not depend
   // on the number of workers or on failures (exact_steps.h). Such a program has no tables and no
   // replicas.
@@ -241,6 +247,8 @@ class Run {
   // For messages of the program, which then reach the same listeners as the engine's.
   EventStream& events();
 
+  // Whether the scheme, which a launcher may have set, is one that averages replicas.
+  bool averages() const;
   // The number of workers on all nodes that this run was launched with. It does not change when
   // nodes fail, leave or join.
   int workers() const;
@@ -301,7 +309,8 @@ struct Program {
 // are gone. The engine then no longer reads the memory of replicas, so changes to them since the
 // last collective operation are dropped, unless a step has already passed them on. Everything that
 // hooks and the Description refer to must in that case outlive `work`. Calling finish() at the end
-// of `work` avoids both.
+// of `work` avoids both, and a program with exact steps, or with replicas under an averaging
+// scheme, must do so.
 Result run(const Config& config, const std::function<void(Run&)>& work);
 Result run(const Config& config, const Program& program);
 

@@ -100,6 +100,8 @@ void bind_operations(nb::class_<PythonWorker>& worker) {
   worker.def("step", [](Self self, size_t examples) {
     self.call_for_effect([&](Run& run) { run.step(examples); });
   });
+  worker.def("averages",
+             [](Self self) { return self.call([](Run& run) { return run.averages(); }); });
   worker.def("block_totals",
              [](Self self) { return self.call([](Run& run) { return run.totals().sums; }); });
   worker.def("sum", [](Self self, std::vector<double> values) {
@@ -121,7 +123,7 @@ void declare_exact_steps(Self self,
                          const std::vector<std::tuple<std::string, size_t, bool>>& tensors,
                          nb::object save, nb::object load, nb::object hash, uint32_t check_every,
                          const std::string& precision, const std::string& identity,
-                         const std::string& state_file) {
+                         const std::string& state_file, nb::handle averaged) {
   if (precision != "fixed64" && precision != "float32") {
     throw Error("precision must be \"fixed64\" or \"float32\", not \"" + precision + "\"");
   }
@@ -130,8 +132,11 @@ void declare_exact_steps(Self self,
       .precision = precision == "fixed64" ? SumPrecision::fixed64 : SumPrecision::float32,
       .identity = identity,
       .state_file = state_file};
-  for (const auto& [name, size, averaged] : tensors)
-    model.tensors.push_back({name, size, averaged});
+  for (const auto& [name, size, is_mean] : tensors) model.tensors.push_back({name, size, is_mean});
+  if (!averaged.is_none()) {
+    model.averaged =
+        self.averaged_values(averaged[0], nb::cast<size_t>(averaged[1]), averaged[2], averaged[3]);
+  }
   self.declare_exact_steps(std::move(model), std::move(save), std::move(load), std::move(hash));
 }
 
@@ -156,7 +161,7 @@ bool contribute(Self self, const nb::list& tensors, uint64_t examples, double we
 void bind_exact_steps(nb::class_<PythonWorker>& worker) {
   worker
       .def("exact_steps", declare_exact_steps, nb::arg(), nb::arg(), nb::arg(), nb::arg().none(),
-           nb::arg(), nb::arg(), nb::arg(), nb::arg())
+           nb::arg(), nb::arg(), nb::arg(), nb::arg(), nb::arg().none())
       .def("contribute", contribute);
   worker.def("steps", [](Self self, uint64_t count) {
     return self.open_loop([&](Run&) { return self.exact().steps(count); }, kSameValue);
@@ -187,6 +192,7 @@ void bind_exact_steps(nb::class_<PythonWorker>& worker) {
   };
   worker.def("steps_done", getter(&ExactSteps::steps_done))
       .def("loop_number", getter(&ExactSteps::loop_number))
+      .def("is_local", getter(&ExactSteps::is_local))
       .def("is_up_to_date", getter(&ExactSteps::is_up_to_date));
 }
 

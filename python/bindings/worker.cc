@@ -120,9 +120,19 @@ void PythonWorker::once(nb::handle function) {
   call_for_effect([&](Run& run) { run.once([&] { call_back([&] { function(); }); }); });
 }
 
-void PythonWorker::replica(const std::string& name, nb::handle array) {
+void PythonWorker::replica(const std::string& name, nb::handle array, size_t statistics) {
   const std::span<float> values = replicas_.emplace_back(array).all();
-  call_for_effect([&](Run& run) { run.replica(name, values); });
+  call_for_effect([&](Run& run) { run.replica(name, values, statistics); });
+}
+
+AveragedValues PythonWorker::averaged_values(nb::handle array, size_t statistics,
+                                             nb::object copy_from_model, nb::object copy_to_model) {
+  const auto callback_of = [this](nb::object object) -> std::function<void()> {
+    if (object.is_none()) return {};
+    return [this, function = keep(std::move(object))] { call_back([&] { function(); }); };
+  };
+  return {replicas_.emplace_back(array).all(), statistics, callback_of(std::move(copy_from_model)),
+          callback_of(std::move(copy_to_model))};
 }
 
 void PythonWorker::declare_exact_steps(ExactModel model, nb::object save, nb::object load,

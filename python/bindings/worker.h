@@ -141,7 +141,10 @@ class PythonWorker {
   void state(const std::string& name, nb::object save, nb::object load);
   void once(nb::handle function);
   // Run::replica() with an array of float32, whose memory is held until close().
-  void replica(const std::string& name, nb::handle array);
+  void replica(const std::string& name, nb::handle array, size_t statistics);
+  // For ExactModel::averaged. The array is held likewise, and the functions may be None.
+  AveragedValues averaged_values(nb::handle array, size_t statistics, nb::object copy_from_model,
+                                 nb::object copy_to_model);
   // Run::exact_steps(). The functions of `model` are made from the three objects; `hash` may be
   // None.
   void declare_exact_steps(ExactModel model, nb::object save, nb::object load, nb::object hash);

@@ -1,11 +1,20 @@
 """Exact steps for the integrations with frameworks: a mirror of include/hemiola/exact_steps.h."""
 
-from collections.abc import Generator, Iterable
-from typing import Any
+from collections.abc import Callable, Generator, Iterable
+from typing import Any, NamedTuple
 
 import numpy as np
 
 from ._engine import Engine
+
+
+class AveragedValues(NamedTuple):
+    """The part of a model that an averaging scheme works on, as in C++."""
+
+    values: np.ndarray
+    statistics: int = 0
+    copy_from_model: Callable[[], object] | None = None
+    copy_to_model: Callable[[], object] | None = None
 
 
 class ExactSteps:
@@ -56,6 +65,11 @@ class ExactSteps:
     def loop_number(self) -> int:
         """The number of loops of steps() that the job has begun before the current one."""
         return self._engine.call("loop_number")
+
+    @property
+    def is_local(self) -> bool:
+        """Whether the current step is a local one, in which no gradients are summed."""
+        return self._engine.call("is_local")
 
     @property
     def is_up_to_date(self) -> bool:

@@ -26,7 +26,7 @@ import numpy as np
 from . import _exit, _means, _state
 from ._core import Error
 from ._engine import Engine, whole_number
-from ._exact_steps import ExactSteps
+from ._exact_steps import AveragedValues, ExactSteps
 from ._parameter_server.declarations import RowOptimizer
 from ._parameter_server.table import (KeySampler, Table, declare_replica, number_of,
                                       prefetch_tables, pull_tables, push_tables)
@@ -85,6 +85,7 @@ class Run:
             settings=setting_texts(settings), quiet=bool(quiet),
             events_file=os.fspath(_events_file), handles_signals=not _exit.is_interactive())
         self._id, self._workers = self._engine.call("id"), self._engine.call("workers")
+        self._averages = self._engine.call("averages")
         self._objects: dict[str, Any] = {}  # of state(), by name
         self._save_exact_state: Callable[[], Sequence[Any]] | None = None
         self._block: slice | None = None  # the one that this worker has in hand
@@ -133,14 +134,18 @@ class Run:
         self._has_tables = True
         return table
 
-    def replica(self, name: str, values: np.ndarray) -> None:
+    def replica(self, name: str, values: np.ndarray, statistics: int = 0) -> None:
         """Registers an array of float32 as this worker's copy of a dense model.
 
         The script changes it in place, and step() and the collective operations average these
         changes over the workers, under every scheme. It must start equal in all workers. It is
         saved as a table with rows of 256 floats, the last of which is filled up with zeros.
+
+        Under an averaging scheme such as "diloco" or "gossip", the engine works directly on this
+        array, and the script's tables are on the parameter server under "async". The last
+        `statistics` values are not trained, and are then averaged only in collective operations.
         """
-        declare_replica(self._engine, name, values)
+        declare_replica(self._engine, name, values, statistics)
         self._has_tables = True
 
     def sampler(self, table: Table, weights: Any = None) -> KeySampler:
@@ -386,6 +391,11 @@ class Run:
         return self._engine.call("is_leader") if self._engine.is_open else self._was_leader
 
     @property
+    def averages(self) -> bool:
+        """Whether the scheme, which a launcher may have set, is one that averages replicas."""
+        return self._averages
+
+    @property
     def id(self) -> int:
         """This worker's number, from 0. A process that replaces a failed one has its number."""
         return self._id
@@ -401,7 +411,8 @@ class Run:
                      save: Callable[[], Sequence[Any]], load: Callable[[memoryview], object],
                      hash: Callable[[], int] | None = None, check_every: int = 32,
                      precision: str = "fixed64", identity: str = "",
-                     state_file: str = "state.bin") -> ExactSteps:
+                     state_file: str = "state.bin",
+                     averaged: AveragedValues | None = None) -> ExactSteps:
         """Declares a model that is trained in exact steps, as ExactModel does in C++.
 
         `tensors` has the name and size of each summed tensor, and whether it is averaged. `save`
@@ -411,7 +422,7 @@ class Run:
         self._engine.call("exact_steps", [(name, int(size), bool(averaged))
                                           for name, size, averaged in tensors],
                           save, load, hash, whole_number(check_every, "check_every"), precision,
-                          identity, state_file)
+                          identity, state_file, averaged)
         self._save_exact_state = save
         return ExactSteps(self._engine)
 

@@ -16,8 +16,8 @@ from conftest import ROOT
 from hemiola._exit import end_open_run
 from hemiola.torch import Embedding, EmbeddingBag
 from hemiola.torch._embeddings.batch_ids import BatchIds
-from hemiola.torch._local_steps.loader import _LocalPass
-from hemiola.torch._local_steps.progress import Schedule
+from hemiola.torch._table_steps.loader import _TablePass
+from hemiola.torch._table_steps.progress import Schedule
 from jobs import Job, write_script
 from torch import nn
 from torch.utils.data import TensorDataset
@@ -157,7 +157,7 @@ def test_ids_that_differ_from_the_predicted_ones_get_their_own_rows(join):
 
 def test_a_short_last_batch_is_not_cut_into_single_examples(join):
     loader = join(Embedding("e", 2)).loader(torch.arange(13), 8)
-    shares = _LocalPass(loader, bytes(4)).shares(range(2), nodes=4)
+    shares = _TablePass(loader, bytes(4)).shares(range(2), nodes=4)
     assert [len(share.positions) for share in shares] == [2, 2, 2, 2, 2, 3]
 
 

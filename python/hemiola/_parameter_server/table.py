@@ -178,7 +178,7 @@ def prefetch_tables(engine: Engine, ids: Mapping[Table, Any], steps: int) -> Non
                 whole_number(steps, "the steps of prefetch()", 0, 2**30 - 1))
 
 
-def declare_replica(engine: Engine, name: str, values: np.ndarray) -> None:
+def declare_replica(engine: Engine, name: str, values: np.ndarray, statistics: int) -> None:
     """The engine works in the array's own memory, so nothing can be converted."""
     if not isinstance(name, str) or not name.isprintable():
         raise Error(f"the name of a replica must be a printable string, not {name!r}")
@@ -187,7 +187,7 @@ def declare_replica(engine: Engine, name: str, values: np.ndarray) -> None:
                     "float32, because it is changed in place")
     if not np.isfinite(values).all():
         raise Error(f"an initial value of `{name}` is NaN or infinite")
-    engine.call("replica", name, values)
+    engine.call("replica", name, values, whole_number(statistics, "statistics"))
 
 
 class KeySampler:

@@ -21,7 +21,7 @@ needed("torch", "hemiola.torch")
 from ._embeddings.modules import Embedding, EmbeddingBag  # noqa: E402
 from ._join import join  # noqa: E402
 from ._loader import Loader, Step  # noqa: E402
-from ._local_steps.saved import load_model, write_model  # noqa: E402
+from ._table_steps.saved import load_model, write_model  # noqa: E402
 from ._run import Run  # noqa: E402
 
 __all__ = ["Embedding", "EmbeddingBag", "Loader", "Run", "Step", "join", "load_model",

@@ -1,4 +1,4 @@
-"""The loops over exact steps and their micro-batches, which the nodes take on demand."""
+"""The loops over exact or local steps and their micro-batches, which the engine assigns."""
 
 from collections.abc import Callable, Generator, Iterator
 from contextlib import closing
@@ -54,7 +54,7 @@ class _ExactPass(Pass):
 
 
 class ExactStep(Step):
-    """The end of its loop sums the gradients of all nodes."""
+    """The end of its loop sums the gradients of all nodes, unless the step is a local one."""
 
     def __init__(self, stepper: Stepper, random_state: SharedRandomState, data: _ExactPass,
                  index: int) -> None:

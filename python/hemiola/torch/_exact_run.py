@@ -1,4 +1,8 @@
-"""The Run of a model that is trained in exact steps, which all nodes compute together."""
+"""The Run of a model without embeddings, of which every node has a whole copy.
+
+It is trained in exact steps, which all nodes compute together. Under an averaging scheme the same
+loops take local steps (include/hemiola/exact_steps.h).
+"""
 
 import os
 from collections.abc import Sequence
@@ -6,29 +10,54 @@ from typing import Any
 
 import torch
 
+from .._core import Error
 from ._exact_loader import ExactLoader
 from ._gradients import Gradients
 from ._loader import Loader, LoaderOptions
+from ._refusals import check_at_least
+from ._replica import Replica
 from ._run import Run
 from ._state import SmallState, TrainingState
 from ._stepper import Stepper
 
 
+def _replica_of(model: torch.nn.Module, optimizers: Sequence[torch.optim.Optimizer],
+                objects: Sequence[Any]) -> Replica:
+    if any(isinstance(thing, torch.amp.GradScaler) and thing.is_enabled() for thing in objects):
+        raise Error("a GradScaler cannot be used with an averaging scheme, because a slow node has "
+                    "no gradients in some steps; use bfloat16, which needs none")
+    replica = Replica(model, allows_mirrors=True)
+    replica.check_optimizers(optimizers)
+    replica.move_tensors_in()
+    return replica
+
+
 class ExactRun(Run):
-    """Every node has the whole model, and they all take the same steps."""
+    """Every node goes through every step of the job."""
 
     def __init__(self, model: torch.nn.Module, optimizers: Sequence[torch.optim.Optimizer],
-                 objects: Sequence[Any], seed: int, precision: str = "fixed64",
-                 check_every: int = 32, **options: Any) -> None:
+                 objects: Sequence[Any], seed: int, scheme: str | None = None,
+                 precision: str | None = None, check_every: int = 32, **options: Any) -> None:
         training_state = TrainingState(model, optimizers, objects)
         self._gradients = Gradients(model, training_state.parameters.trainable, optimizers)
 
-        super().__init__(model, seed, **options)
-        self._stepper = Stepper(training_state, self._gradients, self._exact_steps(
-            tensors=self._gradients.declarations + training_state.buffers.declarations,
-            save=training_state.save, load=training_state.load, hash=training_state.hash,
-            check_every=check_every, precision=precision, state_file="state.safetensors",
-            identity=f"{training_state.identity()}seed of the data = {self._seed}\n"))
+        super().__init__(model, seed, scheme=scheme, **options)
+        try:
+            if scheme and not self.averages:
+                raise Error(f"the scheme {scheme!r} is for a model with a hemiola.torch.Embedding; "
+                            "choose 'exact', 'diloco', 'gossip', 'groups' or 'backup_workers'")
+            replica = _replica_of(model, optimizers, objects) if self.averages else None
+            engine = self._exact_steps(
+                tensors=self._gradients.declarations + training_state.buffers.declarations,
+                save=training_state.save, load=training_state.load, hash=training_state.hash,
+                check_every=check_every, state_file="state.safetensors",
+                precision=precision or ("float32" if replica else "fixed64"),
+                identity=f"{training_state.identity()}seed of the data = {self._seed}\n",
+                averaged=replica and replica.averaged_values())
+        except BaseException as error:
+            self._engine.close(error)
+            raise
+        self._stepper = Stepper(training_state, self._gradients, engine, replica)
         for number, thing in enumerate(objects):
             self.state(f"torch_state_{number}", SmallState(thing))
 
@@ -48,6 +77,9 @@ class ExactRun(Run):
         return self._stepper.engine.is_up_to_date
 
     def _make_loader(self, dataset: Any, options: LoaderOptions) -> Loader:
+        if self.averages and options.micro_batch_size is None:
+            check_at_least(1, batch_size=options.batch_size)
+            options = options._replace(micro_batch_size=-(-options.batch_size // self.workers))
         return ExactLoader(self._stepper, self._random_state, self._seed, dataset, options)
 
     def _release(self) -> None:

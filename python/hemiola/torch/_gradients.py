@@ -86,3 +86,35 @@ class Gradients:
                     and parameter.is_contiguous()):
                 gradient = torch.empty_like(parameter).copy_(gradient)
             parameter.grad = gradient
+
+
+class MeanGradients:
+    """The weighted mean of this node's micro-batches' gradients. A single one is not copied."""
+
+    def __init__(self, parameters: Sequence[torch.Tensor]) -> None:
+        self._parameters = parameters
+        self._means: list[torch.Tensor | None] = [None] * len(parameters)
+        self._weight = 0.0
+        self.assign()
+
+    def take(self, weight: float) -> None:
+        """Moves `.grad` into the mean."""
+        self._weight += weight
+        for number, parameter in enumerate(self._parameters):
+            gradient, parameter.grad = parameter.grad, None
+            if weight == 0:
+                continue
+            part, mean = weight / self._weight, self._means[number]
+            if mean is not None:
+                mean = mean * (1 - part)
+                self._means[number] = mean if gradient is None else mean.add_(gradient, alpha=part)
+            elif gradient is not None:
+                self._means[number] = gradient if part == 1 else gradient * part
+
+    @property
+    def exist(self) -> bool:
+        return any(mean is not None for mean in self._means)
+
+    def assign(self) -> None:
+        for parameter, mean in zip(self._parameters, self._means):
+            parameter.grad = mean

@@ -8,7 +8,7 @@ import torch
 from .._core import Error
 from ._embeddings.modules import embeddings_in
 from ._exact_run import ExactRun
-from ._local_steps.run import LocalRun
+from ._table_steps.run import TableRun
 from ._refusals import check_model, check_objects, check_optimizers
 from ._run import Run
 
@@ -25,6 +25,10 @@ def join(model: torch.nn.Module,
     have different random weights: before the first step, all get those of the leader. Frozen
     parameters must be equal, because they are never sent.
 
+    On a slow network, choose an averaging scheme (docs/python/local-steps.md). Each node then steps
+    its own optimizer on its share of each batch, and the nodes average their parameters, which move
+    into one block of memory.
+
     A model that contains an Embedding or an EmbeddingBag of this package is trained with a
     parameter server (docs/python/embeddings.md). Its other parameters move into one block of
     memory, and must be equal on all nodes, so call torch.manual_seed() before you make the model.
@@ -34,13 +38,16 @@ def join(model: torch.nn.Module,
         optimizer: one, or a list of them. A model that has only embeddings needs none.
         state: the other objects that training changes, such as a scheduler, a GradScaler or a
             moving average. They need state_dict() and load_state_dict().
-        scheme: "exact" for an ordinary model. With embeddings it is a scheme for tables, such as
-            "bsp" or "async", and the default on several nodes is "ssp(3)".
+        scheme: "exact", which is the default for an ordinary model, or an averaging scheme:
+            "diloco", "gossip", "groups" or "backup_workers". A model with embeddings takes these
+            four for its other parameters, or a scheme for tables such as "bsp" or "async". Its
+            default on several nodes is "ssp(3)".
         seed: of the order of the data, of the initial rows of embeddings, and from now on of the
             global random generators of PyTorch, NumPy and `random`.
         **options: those of hemiola.join(), such as name, folder, resume, settings and quiet. Exact
             steps have two more. `precision` is that of the sum of gradients: "fixed64" gives the
-            same bits on any number of nodes, and "float32" takes less traffic and memory.
+            same bits on any number of nodes, and "float32", which is the default for the warm
+            start of "diloco", takes less traffic and memory.
             `check_every` is the number of steps between two comparisons of the nodes' models (32).
     """
     if isinstance(state, Mapping) or not isinstance(state, Iterable):
@@ -56,10 +63,8 @@ def join(model: torch.nn.Module,
 
     embeddings = embeddings_in(model)
     if not embeddings:
-        if scheme not in (None, "exact"):
-            raise Error(f"the scheme is {scheme!r}, but a PyTorch model without a "
-                        "hemiola.torch.Embedding can only use 'exact'")
-        return ExactRun(model, optimizers, objects, seed, **options)
+        return ExactRun(model, optimizers, objects, seed, None if scheme == "exact" else scheme,
+                        **options)
     if scheme == "exact":
         raise Error(f"the model has the embedding `{embeddings[0].name}`, which exact steps and "
                     "the adapters for frameworks cannot train; write the loop with "
@@ -68,4 +73,4 @@ def join(model: torch.nn.Module,
         if name in options:
             raise Error(f"`{name}` is an option of exact steps, which a model with embeddings "
                         "does not take; leave it out")
-    return LocalRun(model, optimizers, objects, seed, scheme=scheme, **options)
+    return TableRun(model, optimizers, objects, seed, scheme=scheme, **options)

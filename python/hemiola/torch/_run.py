@@ -1,6 +1,6 @@
 """What the Run of every PyTorch program has: a model, a loader and seeded randomness.
 
-_exact_run.py and _local_steps/ are the two ways of training behind it, and _join.py chooses one.
+_exact_run.py and _table_steps/ are the two ways of training behind it, and _join.py chooses one.
 """
 
 import abc
@@ -39,8 +39,8 @@ class Run(_run.Run, abc.ABC):
         Args:
             dataset: anything with __len__ and __getitem__. It must be the same on all nodes.
             batch_size: the examples in a step of the whole job, whatever the number of nodes.
-            micro_batch_size: the examples that a node computes at once. Exact steps need it. In a
-                model with embeddings the default is the node's whole share of a batch.
+            micro_batch_size: the examples that a node computes at once. The scheme "exact" needs
+                it. Under the others the default is a node's whole share of a batch.
             shuffle: whether each pass has a new random order.
             drop_last: whether to leave out a last batch that is smaller than the others.
             collate_fn: makes a micro-batch of a list of examples, as in PyTorch's DataLoader.

@@ -3,6 +3,9 @@
 The engine may save or replace the state in any of its calls. The model therefore has the state of
 the step's start in all of them: a micro-batch's gradients and its changes to buffers are taken out
 before they are contributed.
+
+In a local step, under an averaging scheme, nothing is summed over the nodes. The gradients of this
+node's micro-batches are averaged here, and buffers change as they do in a single process.
 """
 
 from collections.abc import Sequence
@@ -11,17 +14,24 @@ import torch
 
 from .._core import Error
 from .._exact_steps import ExactSteps
-from ._gradients import Gradients
+from ._gradients import Gradients, MeanGradients
+from ._replica import Replica
 from ._state import TrainingState
+
+_CHECK_REPLICA_EVERY = 32  # local steps
 
 
 class Stepper:
     """Moves what the micro-batches of a step compute from the model to the engine, and back."""
 
-    def __init__(self, state: TrainingState, gradients: Gradients, engine: ExactSteps) -> None:
+    def __init__(self, state: TrainingState, gradients: Gradients, engine: ExactSteps,
+                 replica: Replica | None) -> None:
         self.engine = engine  # its tensors are those of the gradients, then those of the buffers
         self._state = state
         self._gradients = gradients
+        self._replica = replica  # under an averaging scheme
+        self._local_gradients: MeanGradients | None = None  # during a local step
+        self._local_steps = 0
         self._watched: torch.Tensor | None = None  # shows whether the optimizer has stepped
         self._watched_version = 0
 
@@ -29,7 +39,13 @@ class Stepper:
         """Prepares the model for the first micro-batch of a step."""
         self._state.parameters.notice_changes()
         self._gradients.clear()
-        self._state.buffers.remember()
+        if self._replica and self.engine.is_local:
+            if self._local_steps % _CHECK_REPLICA_EVERY == 0:
+                self._replica.check_tensors()
+            self._local_steps += 1
+            self._local_gradients = MeanGradients(list(self._state.parameters.trainable.values()))
+        else:
+            self._state.buffers.remember()
         self._watched = next((parameter
                               for parameter in reversed(self._state.parameters.trainable.values())
                               if parameter.requires_grad), None)
@@ -48,15 +64,23 @@ class Stepper:
         if weight == 0:  # a mean over no tokens is NaN, and so is its gradient
             self._gradients.clear()
             values = [0.0] * len(values)
+        if self._local_gradients:
+            self._local_gradients.take(examples if weight < 0 else weight)
+            self.engine.contribute([], examples, weight, values)
+            return
         tensors = self._gradients.take() + self._state.buffers.take(micro_batch, micro_batches)
         self.engine.contribute(tensors, examples, weight, values)
 
     def commit(self) -> None:
-        """Gives the model the gradients and the buffers of the whole batch."""
+        """Gives the model the step's gradients, and in an exact step the buffers."""
+        self._state.has_gradients = True
+        if self._local_gradients:
+            self._local_gradients.assign()
+            self._local_gradients = None
+            return
         first_buffer = len(self._gradients.declarations)
         self._gradients.assign(self.engine.result)
         self._state.buffers.apply(lambda number: self.engine.result(first_buffer + number))
-        self._state.has_gradients = True
 
     def end_step(self) -> None:
         """Is called when the program has applied the update."""

@@ -1,4 +1,4 @@
-"""The Run of a model that is trained in local steps."""
+"""The Run of a model with embeddings, whose rows are in tables."""
 
 import os
 from collections.abc import Sequence
@@ -8,16 +8,17 @@ import torch
 
 from ..._core import Error
 from ..._publish import publish
+from .. import _replica as replica
 from .._embeddings.modules import connect, declarations_in
 from .._embeddings.tables import JobTables
 from .._loader import Loader, LoaderOptions
 from .._run import Run
-from . import progress, replica
-from .loader import LocalLoader, Training
+from . import progress
+from .loader import TableLoader, Training
 from .node_state import NodeState
 
 
-class LocalRun(Run):
+class TableRun(Run):
     """Declares a table for each embedding, then the table of the progress, and then the replica."""
 
     def __init__(self, model: torch.nn.Module, optimizers: Sequence[torch.optim.Optimizer],
@@ -40,7 +41,8 @@ class LocalRun(Run):
             self._training = Training(self, self._seed, dense, tables, progress.Progress(self),
                                       progress.schedules_of(objects))
             if dense.tensors:
-                self.replica(replica.NAME, dense.values)
+                dense.copy_tensors_in()
+                self.replica(replica.NAME, dense.values, dense.statistics)
             self._engine.call("describe", dense.facts())
             self._engine.call("state", "torch_state", node_state.save, node_state.load)
         except BaseException as error:
@@ -68,4 +70,4 @@ class LocalRun(Run):
         return True  # a new process reads the job's current values like any other
 
     def _make_loader(self, dataset: Any, options: LoaderOptions) -> Loader:
-        return LocalLoader(self._training, dataset, options)
+        return TableLoader(self._training, dataset, options)

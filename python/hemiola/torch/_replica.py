@@ -1,8 +1,9 @@
-"""Keeps the dense parameters of a model in one array, which Run.replica() can average.
+"""Keeps the trained parameters of a model in one array, on which the engine can average them.
 
-The parameters become views of that array, so the optimizer and the engine work in the same memory.
-Buffers of float32, such as the statistics of BatchNorm, are averaged with them. Frozen parameters
-stay where they are and are never sent.
+Tensors of float32 on the CPU are moved into that array, so the optimizer and the engine work in the
+same memory. Any other tensor has a *mirror* there, and is copied before and after the engine uses
+the array. Floating-point buffers, such as the running statistics of BatchNorm, follow the
+parameters. Frozen parameters stay where they are and are never sent.
 """
 
 import math
@@ -11,9 +12,10 @@ from collections.abc import Mapping, Sequence
 import numpy as np
 import torch
 
-from ..._core import Error
+from .._core import Error
+from .._exact_steps import AveragedValues
 
-NAME = "dense"  # of the replica, in settings and saved models
+NAME = "dense"  # of the replica of a model with embeddings, in settings and saved models
 _ALIGNMENT = 16  # floats in a cache line
 _OFFSET, _SIZE = "offset of ", "size of "  # begin the names of the facts in a manifest
 
@@ -24,32 +26,48 @@ def persistent_buffers(model: torch.nn.Module) -> dict[str, torch.Tensor]:
     return {name: buffer for name, buffer in model.named_buffers() if name in saved}
 
 
-class Replica:
-    """The trained parameters and the averaged buffers of a model, and their places in the array."""
+def _fits_array(tensor: torch.Tensor) -> bool:
+    return tensor.dtype == torch.float32 and tensor.is_cpu
 
-    def __init__(self, model: torch.nn.Module) -> None:
+
+def _padded_size(tensor: torch.Tensor) -> int:
+    return math.ceil(tensor.numel() / _ALIGNMENT) * _ALIGNMENT
+
+
+class Replica:
+    """The trained parameters and the averaged buffers of a model, and their places in the array.
+
+    Attributes:
+        values: The array. It is filled by copy_tensors_in() or move_tensors_in().
+        statistics: The number of values at its end that belong to buffers.
+    """
+
+    def __init__(self, model: torch.nn.Module, allows_mirrors: bool = False) -> None:
         self._model = model
         self.parameters = {name: parameter for name, parameter in model.named_parameters()
                            if parameter.requires_grad and parameter.numel()}
         for name, parameter in self.parameters.items():
-            if parameter.dtype != torch.float32 or not parameter.is_cpu:
+            if not (allows_mirrors or _fits_array(parameter)):
                 raise Error(f"the parameter '{name}' is {parameter.dtype} on '{parameter.device}', "
                             "but a model with embeddings needs float32 on the CPU")
-        self.tensors: dict[str, torch.Tensor] = self.parameters | {
-            name: buffer for name, buffer in persistent_buffers(model).items()
-            if buffer.dtype == torch.float32 and buffer.is_cpu and not buffer.is_sparse
-            and buffer.numel() and buffer.isfinite().all()}
+        buffers = {name: buffer for name, buffer in persistent_buffers(model).items()
+                   if (buffer.is_floating_point() if allows_mirrors else _fits_array(buffer))
+                   and not buffer.is_sparse and buffer.numel() and buffer.isfinite().all()}
+        self.tensors: dict[str, torch.Tensor] = self.parameters | buffers
+        self.statistics = sum(map(_padded_size, buffers.values()))
         self._offsets, size = {}, 0
         for name, tensor in self.tensors.items():
             self._offsets[name] = size
-            size += math.ceil(tensor.numel() / _ALIGNMENT) * _ALIGNMENT
-        self._memory = torch.zeros(size, dtype=torch.float32, device="cpu")
-        for name, tensor in self.tensors.items():
-            self._view(name).copy_(tensor.detach())
-
-    @property
-    def values(self) -> np.ndarray:
-        return self._memory.numpy()
+            size += _padded_size(tensor)
+        memory = np.zeros(size + _ALIGNMENT, np.float32)
+        start = -memory.ctypes.data // memory.itemsize % _ALIGNMENT
+        self.values = memory[start:start + size]
+        # Each has a storage of its own, so that saving the model does not take them for tied.
+        self._views = {name: torch.from_numpy(self.values[offset:offset + tensor.numel()])
+                       .view(tensor.shape)
+                       for (name, tensor), offset in zip(self.tensors.items(),
+                                                         self._offsets.values())}
+        self._mirrored = {name for name, tensor in self.tensors.items() if not _fits_array(tensor)}
 
     def facts(self) -> dict[str, float]:
         """Says where the tensors are, so that load_tensors() can find them in a saved model."""
@@ -67,10 +85,23 @@ class Replica:
             raise Error(f"the model has the parameter '{next(iter(self.parameters))}', but join() "
                         "was given no optimizer; pass one, or freeze the parameter")
 
-    def move_tensors_in(self) -> None:
-        """Makes the model's tensors views of the array."""
+    def copy_tensors_in(self) -> None:
+        """Fills the array, and leaves the model as it is."""
         for name, tensor in self.tensors.items():
-            tensor.data = self._view(name)
+            self._views[name].copy_(tensor.detach())
+
+    def move_tensors_in(self) -> None:
+        """Makes the tensors views of the array. Each frees its old memory at once."""
+        for name, tensor in self.tensors.items():
+            self._views[name].copy_(tensor.detach())
+            if name not in self._mirrored:
+                tensor.data = self._views[name]
+
+    def averaged_values(self) -> AveragedValues:
+        """Describes the array for a model that takes local steps."""
+        if not self._mirrored:
+            return AveragedValues(self.values, self.statistics)
+        return AveragedValues(self.values, self.statistics, self._write_mirrors, self._read_mirrors)
 
     def check_tensors(self) -> None:
         """Raises Error if the program has changed the model so that a part is not averaged."""
@@ -81,14 +112,19 @@ class Replica:
                             "do not average it; let it require a gradient then, and freeze it "
                             "afterwards")
         current |= self._model.named_buffers()
-        for name in self.tensors:
-            if name not in current or current[name].data_ptr() != self._view(name).data_ptr():
+        for name, tensor in self.tensors.items():
+            memory = tensor if name in self._mirrored else self._views[name]
+            if name not in current or current[name].data_ptr() != memory.data_ptr():
                 raise Error(f"the tensor '{name}' has been replaced since join(), so the nodes no "
                             "longer average it; change it in place, for example with copy_()")
 
-    def _view(self, name: str) -> torch.Tensor:
-        tensor, offset = self.tensors[name], self._offsets[name]
-        return self._memory[offset:offset + tensor.numel()].view(tensor.shape)
+    def _write_mirrors(self) -> None:
+        for name in self._mirrored:
+            self._views[name].copy_(self.tensors[name].detach())
+
+    def _read_mirrors(self) -> None:
+        for name in self._mirrored:
+            self.tensors[name].data.copy_(self._views[name])
 
 
 @torch.no_grad()

@@ -1,9 +1,9 @@
-"""Cuts the blocks of data that the engine assigns into local steps.
+"""Cuts the blocks of data that the engine assigns into steps.
 
 A block is a few whole batches, so it does not depend on the number of nodes, and a run can resume
 in the middle of a pass on another number. The node that gets a block cuts each of its batches into
-as many *shares* as the job has nodes, and takes one step for each share. When every node has taken
-one step, the job has thus used one batch of examples:
+as many *shares* as the job has nodes (a short last batch into fewer), and takes one step for each
+share. When every node has taken one step, the job has thus used one batch of examples:
 
 - The replica has moved by the mean of the nodes' updates, each from the mean loss of a share.
 - The tables have got the gradients of the shares. Each is scaled by its part of the batch, so their
@@ -20,11 +20,12 @@ from typing import Any, NamedTuple
 import torch
 
 from .._embeddings.tables import JobTables
+from .._gradients import MeanGradients
 from .._loader import Loader, LoaderOptions, Pass, Step
+from .._replica import Replica
 from .._run import Run
 from .._seeds import derive_key, seed_generators
 from .progress import Progress, Schedule
-from .replica import Replica
 
 # Long blocks keep prefetching going, which starts anew in each. Many blocks let the nodes finish a
 # pass at about the same time.
@@ -54,7 +55,7 @@ class _Share(NamedTuple):
     fraction: float  # of their batch
 
 
-class _LocalPass(Pass):
+class _TablePass(Pass):
     """A step is known by its share."""
 
     def examples_of(self, step: _Share) -> range:
@@ -80,7 +81,7 @@ class _LocalPass(Pass):
                    for _ in range(self.micro_batch_count(share))]
 
 
-class LocalLoader(Loader):
+class TableLoader(Loader):
     """Yields this node's steps. On equally fast nodes, each takes about len(self) of them."""
 
     def __init__(self, training: Training, dataset: Any, options: LoaderOptions) -> None:
@@ -96,14 +97,14 @@ class LocalLoader(Loader):
             schedule.begin_pass()
         examples = min(len(self.dataset), len(self) * self.batch_size)
         in_block = min(max(len(self) // _WANTED_BLOCKS, 1), _MAX_BATCHES_IN_BLOCK)
-        data = _LocalPass(self, derive_key(training.seed, progress.passes_before))
+        data = _TablePass(self, derive_key(training.seed, progress.passes_before))
         with closing(data), closing(run.blocks(examples, in_block * self.batch_size)) as blocks:
             for block in blocks:
                 first = block.start // self.batch_size
                 yield from self._steps_of_block(data, range(len(self))[first:first + in_block])
         self._end_pass()
 
-    def _steps_of_block(self, data: _LocalPass, batches: range) -> Iterator[Step]:
+    def _steps_of_block(self, data: _TablePass, batches: range) -> Iterator[Step]:
         training = self._training
         run, progress = training.run, training.progress
         training.replica.check_tensors()
@@ -113,7 +114,7 @@ class LocalLoader(Loader):
             progress.begin_step()
             for schedule in training.schedules:
                 schedule.begin_step(progress.index)
-            step = _LocalStep(training, data, share, micro_batches)
+            step = _TableStep(training, data, share, micro_batches)
             try:
                 yield step
             finally:
@@ -133,7 +134,7 @@ class LocalLoader(Loader):
                 yield loaded.popleft()
         yield from loaded
 
-    def _end_step(self, step: "_LocalStep") -> None:
+    def _end_step(self, step: "_TableStep") -> None:
         run = self._training.run
         if step.loss is not None and step.has_trained:
             run.add(step.loss * step.examples, _LOSS)
@@ -155,10 +156,10 @@ class LocalLoader(Loader):
             training.run.log(loss=totals[_LOSS] / totals[_EXAMPLES_WITH_LOSS])
 
 
-class _LocalStep(Step):
+class _TableStep(Step):
     """The end of its loop pushes the gradients of the rows, and leaves the others in `.grad`."""
 
-    def __init__(self, training: Training, data: _LocalPass, share: _Share,
+    def __init__(self, training: Training, data: _TablePass, share: _Share,
                  micro_batches: Sequence[Any]) -> None:
         index = training.progress.index
         super().__init__(index, training.progress.steps_before + index, len(share.positions))
@@ -173,7 +174,7 @@ class _LocalStep(Step):
 
     def _micro_batches(self) -> Iterator[Any]:
         tables, data, share = self._training.tables, self._data, self._share
-        gradients = _MeanGradients(list(self._training.replica.parameters.values()))
+        gradients = MeanGradients(list(self._training.replica.parameters.values()))
         sums: list[float] = []
         for index, batch in enumerate(self._batches):
             self.micro_batch, self._weight, self._values = index, -1.0, []
@@ -193,35 +194,3 @@ class _LocalStep(Step):
             tables.push(share.fraction / self.total_weight)
             gradients.assign()
             self.means = tuple(total / self.total_weight for total in sums)
-
-
-class _MeanGradients:
-    """The weighted mean of the micro-batches' gradients. That of a single one is not copied."""
-
-    def __init__(self, parameters: Sequence[torch.Tensor]) -> None:
-        self._parameters = parameters
-        self._means: list[torch.Tensor | None] = [None] * len(parameters)
-        self._weight = 0.0
-        self.assign()
-
-    def take(self, weight: float) -> None:
-        """Moves `.grad` into the mean."""
-        self._weight += weight
-        for number, parameter in enumerate(self._parameters):
-            gradient, parameter.grad = parameter.grad, None
-            if weight == 0:
-                continue
-            part, mean = weight / self._weight, self._means[number]
-            if mean is not None:
-                mean = mean * (1 - part)
-                self._means[number] = mean if gradient is None else mean.add_(gradient, alpha=part)
-            elif gradient is not None:
-                self._means[number] = gradient if part == 1 else gradient * part
-
-    @property
-    def exist(self) -> bool:
-        return any(mean is not None for mean in self._means)
-
-    def assign(self) -> None:
-        for parameter, mean in zip(self._parameters, self._means):
-            parameter.grad = mean

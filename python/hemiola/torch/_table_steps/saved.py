@@ -14,9 +14,10 @@ import torch
 from ..._core import Error
 from ..._parameter_server import model_writer
 from ..._runs import load
+from .. import _replica as replica
 from .._embeddings.modules import connect, declarations_in
 from .._embeddings.saved_rows import SavedRows
-from . import progress, replica
+from . import progress
 
 _REPLICA_ROW = 256  # floats, as in Run.replica()
 
@@ -61,7 +62,9 @@ def write_model(folder: str | os.PathLike, model: torch.nn.Module,
             raise Error(f"the embedding `{name}` has `rows`, so write_model() needs its vectors")
     dims = {name: declared["dim"] for name, declared in declarations.items()} | {progress.NAME: 1}
     all_tables = {name: tables.get(name, ([], np.empty((0, dim)))) for name, dim in dims.items()}
-    if len(values := replica.Replica(model).values):
+    dense = replica.Replica(model)
+    dense.copy_tensors_in()
+    if len(values := dense.values):
         length = min(len(values), _REPLICA_ROW)
         all_tables[replica.NAME] = np.pad(values, (0, -len(values) % length)).reshape(-1, length)
     model_writer.write_model(folder, all_tables)

@@ -1,0 +1,67 @@
+#include "hemiola/runtime/local_steps.h"
+
+#include <algorithm>
+#include <cmath>
+#include <utility>
+
+namespace hemiola::runtime {
+
+void LocalSteps::begin(const steps::TakeShare& call) {
+  left_ = call.share;
+  next_share_ = call.next_share;
+  outcome_ = {.pause = call.pause_follows};
+}
+
+std::optional<uint32_t> LocalSteps::next(std::vector<UpcomingMicroBatch>& upcoming) {
+  constexpr size_t kMostUpcoming = 8;
+  if (left_.empty()) return std::nullopt;
+  const uint32_t index = left_.first++;
+  upcoming.clear();
+  for (const auto& [ahead, share] : {std::pair(0u, left_), std::pair(1u, next_share_)}) {
+    for (uint32_t i = share.first; i < share.end && upcoming.size() < kMostUpcoming; ++i) {
+      upcoming.push_back({ahead, i});
+    }
+  }
+  return index;
+}
+
+void LocalSteps::add(const Contribution& contribution) {
+  const double weight =
+      contribution.weight < 0 ? static_cast<double>(contribution.examples) : contribution.weight;
+  StepTotals& totals = outcome_.totals;
+  ++outcome_.micro_batches;
+  totals.examples += contribution.examples;
+  totals.weight += weight;
+  totals.values.resize(std::max(totals.values.size(), contribution.values.size()));
+  for (size_t i = 0; i < contribution.values.size() && weight > 0; ++i) {
+    totals.values[i] += weight * contribution.values[i];
+  }
+}
+
+steps::StepOutcome LocalSteps::end(const steps::StepOutcome& last) {
+  StepTotals& totals = outcome_.totals;
+  if (outcome_.micro_batches == 0) {
+    totals.values = last.totals.values;
+    return std::move(outcome_);
+  }
+  for (double& value : totals.values) value = totals.weight > 0 ? value / totals.weight : 0;
+  trained_ = totals.examples;
+  const auto examples = static_cast<double>(totals.examples);
+  tally_[kExamples] += examples;
+  if (!totals.values.empty() && std::isfinite(totals.values[0])) {
+    tally_[kExamplesWithLoss] += examples;
+    tally_[kLossTimesExamples] += examples * totals.values[0];
+  }
+  return std::move(outcome_);
+}
+
+void LocalSteps::settle_tally(std::span<const double> sums, EpochRecord* record) {
+  tally_ = {};
+  if (!record || sums.size() != kTallyEntries) return;
+  record->samples += static_cast<uint64_t>(sums[kExamples]);
+  if (sums[kExamplesWithLoss] == 0) return;
+  const double loss = sums[kLossTimesExamples] / sums[kExamplesWithLoss];
+  record->loss += sums[kExamples] / static_cast<double>(record->samples) * (loss - record->loss);
+}
+
+}  // namespace hemiola::runtime

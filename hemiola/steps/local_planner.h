@@ -1,0 +1,68 @@
+// Divides the micro-batches of local steps among nodes of unequal speed. It runs on the leader.
+//
+// In a *local step* (include/hemiola/exact_steps.h) a node trains on its share of the step's
+// micro-batches, and does not wait for the others. All nodes go through the same numbered steps, so
+// they keep the same schedule and meet at the same collective operations. A slow node keeps up by
+// passing through some steps with an empty share, which takes no time.
+//
+// Each node reports when it begins a step. When the first node begins step s, the planner decides
+// the shares of step s + kLookAhead, so a node knows its work in time although messages take long.
+// The micro-batches are divided equally, except that a node with a backlog gets none. What is left
+// over goes to the nodes that are furthest ahead. No speed is measured, and on equal machines every
+// step is divided alike.
+//
+// The planner also chooses the steps after which all programs *pause* for a collective operation,
+// in which they average their models, write a checkpoint, or give their state to a new node. It can
+// do so because no program passes a step before that step is planned.
+//
+// Invariants:
+// - Each step is planned once, and its shares cover each micro-batch once. A planner that takes
+//   over after a change of the set of nodes therefore begins after the last step that any node
+//   knows to be planned. The shares of a failed node, and any that were in a lost message, are not
+//   trained.
+// - A pause is not planned until the one before it is over.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <utility>
+#include <vector>
+
+#include "hemiola/core/types.h"
+#include "hemiola/steps/messages.h"
+
+namespace hemiola::steps {
+
+class LocalPlanner {
+ public:
+  static constexpr uint64_t kLookAhead = 2;
+  // A node gets no share while it has this many that it has not begun.
+  static constexpr size_t kMaxBacklog = kLookAhead + 2;
+
+  using Plans = std::vector<std::pair<NodeId, LocalStepPlan>>;
+
+  // `planning` is the furthest that any node knows of.
+  LocalPlanner(uint32_t nodes, LocalPlanning planning) : nodes_(nodes), planning_(planning) {}
+
+  // A node that lacks the model will start at a later step, so it gets no shares.
+  void set_has_model(NodeId node, bool has_model) { nodes_[node.value].has_model = has_model; }
+  // Returns the messages to send, in order.
+  Plans on_step_begun(NodeId node, const LocalStepBegun& begun);
+
+ private:
+  struct Node {
+    bool has_model = true;
+    uint64_t step = 0;             // the last one that it has begun
+    std::deque<uint64_t> backlog;  // the later steps in which it has a share
+  };
+
+  // The number of micro-batches for each node in the next step.
+  std::vector<uint32_t> divide(uint32_t micro_batches) const;
+  void plan_next_step(uint32_t micro_batches, Plans& plans);
+
+  std::vector<Node> nodes_;
+  LocalPlanning planning_;
+  bool pause_is_wanted_ = false;
+};
+
+}  // namespace hemiola::steps
