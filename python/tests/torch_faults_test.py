@@ -15,10 +15,10 @@ from namespaces import host_options, three_machines  # noqa: E402
 PROGRAM = [sys.executable, str(Path(__file__).with_name("torch_program.py"))]
 
 
-def launch(nodes, plan, *options):
+def launch(nodes, plan, *options, program=PROGRAM):
     """Returns the exit code and the output of the program under `hemiola run`."""
     words = [*COMMAND, "run", "-n", str(nodes), "--out", "run", "--events", "events.jsonl",
-             *options, *PROGRAM, plan]
+             *options, *program, plan]
     with open("output", "w") as output:
         supervisor = subprocess.Popen(words, stdout=output, stderr=output)
     try:

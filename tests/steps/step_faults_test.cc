@@ -1,10 +1,15 @@
 // The oracle of exact steps. Simulated jobs of unequal nodes suffer random faults, and every
 // process must see, after every step, the same bits as one worker that trains alone (training.h).
 // Each micro-batch also counts itself in a tensor of its own, which must sum to exactly one.
+//
+// The oracle of local steps runs the same jobs under the averaging schemes. All processes must then
+// agree with each other on the schedule and on the model in each collective operation, no
+// micro-batch may be trained twice, and the model must learn.
 #include <gtest/gtest.h>
 
 #include <cstdio>
 #include <list>
+#include <set>
 
 #include "hemiola/core/random.h"
 #include "hemiola/runtime/simulated_node.h"
@@ -28,8 +33,9 @@ struct Tally {
 
 class FaultyJob {
  public:
-  FaultyJob(uint64_t seed, Sabotage sabotage, bool aloud)
-      : seed_(seed),
+  FaultyJob(uint64_t seed, Sabotage sabotage, bool aloud, Training training = {})
+      : training_(std::move(training)),
+        seed_(seed),
         sabotage_(sabotage),
         aloud_(aloud),
         random_(seed),
@@ -37,7 +43,7 @@ class FaultyJob {
         setup_(runtime::setup_of(config())) {}
 
   // Returns what is wrong, or an empty text.
-  std::string run(const Observations& expected, Tally& tally) {
+  std::string run(Observations expected, Tally& tally) {
     world_.emplace(world_options());
     for (NodeId node{0}; node.value < nodes_; ++node.value) {
       auto [core, serve] = start_process(node);
@@ -56,12 +62,16 @@ class FaultyJob {
 
     bool finished = false;
     for (const Process& process : processes_) {
+      if (!training_.scheme.empty()) {
+        expected.hashes.insert(process.seen.hashes.begin(), process.seen.hashes.end());
+      }
       if (auto wrong = first_difference(process.seen, expected); !wrong.empty()) return wrong;
       finished = finished || process.seen.hashes.contains("the end");
       tally.joins += process.instance > nodes_ && process.seen.has_model;
       tally.replays += process.seen.replayed_steps;
       tally.duplicates += process.seen.rejected;
     }
+    if (auto wrong = check_local_steps(); !wrong.empty()) return wrong;
     tally.kills += kills_;
     if (finished && outcome.finished) return ++tally.finished, "";
     if (outcome.finished && was_stopped_) return ++tally.stopped, "";
@@ -77,8 +87,23 @@ class FaultyJob {
     std::unique_ptr<runtime::SimulatedNode> node = nullptr;
   };
 
+  // The work of a node that has failed may be planned again, so only those that finish count.
+  std::string check_local_steps() const {
+    constexpr double kErrorAtStart = 37;
+    std::set<std::pair<uint64_t, uint32_t>> trained;
+    for (const Process& process : processes_) {
+      if (training_.scheme.empty() || !process.seen.hashes.contains("the end")) continue;
+      if (process.seen.last_error > kErrorAtStart / 2) return "the model has not learnt";
+      for (const auto& micro_batch : process.seen.trained_locally) {
+        if (!trained.insert(micro_batch).second) return "a micro-batch was trained twice";
+      }
+    }
+    return "";
+  }
+
   Config config() {
     return {.nodes = static_cast<int>(nodes_),
+            .scheme = training_.scheme,
             .settings = {"cluster.max_nodes=" + std::to_string(kMaxNodes)},
             .writes_files = false,
             .output = {.quiet = true, .log = nullptr},
@@ -183,13 +208,13 @@ class FaultyJob {
     world_->inject(sim::restart(world_->now() + seconds(random_.uniform(0.01, 0.3)), victim));
   }
 
+  const Training training_;
   const uint64_t seed_;
   const Sabotage sabotage_;
   const bool aloud_;
   Random random_;
   const uint32_t nodes_;
   const runtime::NodeSetup setup_;
-  const Training training_;
   std::vector<Instant> kill_times_;  // the next one is last
   uint64_t kills_ = 0;
   bool was_stopped_ = false;  // because its last node was asked to leave
@@ -240,6 +265,41 @@ TEST(StepFaults, Each_deliberate_defect_is_caught) {
     }
     EXPECT_TRUE(is_caught) << static_cast<int>(sabotage);
   }
+}
+
+Training local_training(uint64_t seed) {
+  const std::vector<std::string> schemes = {"diloco(4)",      "gossip",    "groups(2, 2)", "groups",
+                                            "backup_workers", "allreduce", "pushsum"};
+  return {.steps_per_epoch = 14, .scheme = schemes[seed % schemes.size()]};
+}
+
+TEST(LocalStepFaults, All_nodes_agree_on_the_averaged_model_whatever_fails) {
+  const Seeds todo = seeds(140, 2'100);
+  Tally tally;
+  int failures = 0;
+  for (const uint64_t seed : todo) {
+    const std::string again = replay(seed);
+    const Training training = local_training(seed);
+    const std::string wrong =
+        FaultyJob(seed, Sabotage::none, todo.size() == 1, training).run({}, tally);
+    EXPECT_EQ(wrong, "") << training.scheme << ", " << again;
+    if (!wrong.empty() && ++failures == 10) return;
+  }
+  if (todo.size() < 100) return;
+  EXPECT_GT(tally.finished, todo.size() * 95 / 100);
+  EXPECT_GT(tally.kills, todo.size() / 2);
+  EXPECT_GT(tally.joins, todo.size() / 2);
+}
+
+TEST(LocalStepFaults, A_leader_that_forgets_the_plans_of_its_predecessor_is_caught) {
+  Tally tally;
+  bool is_caught = false;
+  for (uint64_t seed = 1; seed <= 50 && !is_caught; ++seed) {
+    is_caught =
+        FaultyJob(seed, Sabotage::forgets_plans, false, local_training(seed)).run({}, tally) ==
+        "a micro-batch was trained twice";
+  }
+  EXPECT_TRUE(is_caught);
 }
 
 }  // namespace

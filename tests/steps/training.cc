@@ -47,8 +47,9 @@ class Trainer {
     }
     seen_.weight_after_loop = model_.weights[0];
     run_.barrier();
-    observe("the end", hash_bytes(bytes()));
+    observe("the end", hash_of_common_state());
     for (const EpochRecord& record : run_.history()) {
+      seen_.examples_in_records += record.samples;
       double sum = record.loss + static_cast<double>(record.samples);
       for (const Metric& metric : record.metrics) sum += metric.value;
       observe(fmt::format("the record of epoch {}", record.epoch), std::bit_cast<uint64_t>(sum));
@@ -73,7 +74,15 @@ class Trainer {
                 },
             .check_every = 4,
             .precision = training_.precision,
-            .identity = training_.identity};
+            .identity = training_.identity,
+            .averaged = {model_.weights}};
+  }
+
+  // In local steps each node has its own momentum.
+  uint64_t hash_of_common_state() const {
+    if (!exact_.is_local()) return hash_bytes(bytes());
+    return mix(hash_bytes(std::as_bytes(std::span(model_.weights))),
+               std::bit_cast<uint32_t>(model_.learning_rate));
   }
 
   void observe(const std::string& position, uint64_t hash) {
@@ -88,7 +97,8 @@ class Trainer {
     double loss = 0;
     for (size_t i = 0; i < kWeights; ++i) {
       const double error = model_.weights[i] - 1 - random.normal();
-      gradient[i] = static_cast<float>(error * (step == kStepWithSpike ? 1e6 : 1));
+      gradient[i] = static_cast<float>(
+          error * (step == kStepWithSpike && training_.scheme.empty() ? 1e6 : 1));
       loss += error * error;
     }
     std::vector<float> counts(training_.micro_batches);
@@ -99,11 +109,35 @@ class Trainer {
          .examples = kExamplesPerMicroBatch,
          .weight = static_cast<double>(1 + random.below(9)),
          .values = {loss}});
+    if (exact_.is_local()) {
+      seen_.trained_locally.emplace_back(step, index);
+      own_gradient_.assign(gradient.begin(), gradient.end());
+    }
     ++seen_.computed;
     seen_.rejected += !counted;
   }
 
+  void update(std::span<const float> gradient) {
+    for (size_t i = 0; i < gradient.size(); ++i) {
+      model_.momentum[i] = 0.5F * model_.momentum[i] + std::clamp(gradient[i], -1e5F, 1e5F);
+      model_.weights[i] -= model_.learning_rate * std::asinh(model_.momentum[i]);
+    }
+  }
+
+  // It uses the gradient of its last micro-batch, and has a schedule that counts all steps.
+  void take_local_step() {
+    const uint64_t step = exact_.steps_done();
+    own_gradient_.clear();
+    for (const uint32_t index : exact_.micro_batches(training_.micro_batches)) compute(step, index);
+    seen_.replayed_steps += !exact_.is_up_to_date();
+    update(own_gradient_);
+    model_.learning_rate *= 0.99F;
+    observe(fmt::format("step {}", step), std::bit_cast<uint32_t>(model_.learning_rate));
+    if (step % 7 == 0) run_.sum(1);  // an operation that does not average
+  }
+
   void take_step() {
+    if (exact_.is_local()) return take_local_step();
     const uint64_t step = exact_.steps_done();
     for (const uint32_t index : exact_.micro_batches(training_.micro_batches)) compute(step, index);
     const auto counts = exact_.result(kCounts);
@@ -112,11 +146,8 @@ class Trainer {
     } else if (counts.empty() || !std::ranges::all_of(counts, [](float n) { return n == 1; })) {
       seen_.wrong = fmt::format("a micro-batch of step {} did not count exactly once", step);
     }
-    const auto gradient = exact_.result(kDense), rare = exact_.result(kRare);
-    for (size_t i = 0; i < gradient.size(); ++i) {
-      model_.momentum[i] = 0.5F * model_.momentum[i] + std::clamp(gradient[i], -1e5F, 1e5F);
-      model_.weights[i] -= model_.learning_rate * std::asinh(model_.momentum[i]);
-    }
+    update(exact_.result(kDense));
+    const auto rare = exact_.result(kRare);
     for (size_t i = 0; i < rare.size(); ++i) model_.rare[i] += 1 + rare[i];
     if (training_.after_step && exact_.is_up_to_date())
       training_.after_step(run_, step + 1, model_.weights[0]);
@@ -127,7 +158,8 @@ class Trainer {
     for (const Examples block : run_.blocks(kWeights, 10)) {
       for (const size_t i : block) run_.add(std::abs(model_.weights[i] - 1));
     }
-    const double error = run_.totals()[0];
+    const double error = seen_.last_error = run_.totals()[0];
+    observe(fmt::format("the model after {} steps", exact_.steps_done()), hash_of_common_state());
     run_.log({{fmt::format("error after {}", exact_.steps_done()), error}});
     observe(fmt::format("the error after {} steps", exact_.steps_done()),
             std::bit_cast<uint64_t>(error));
@@ -142,6 +174,7 @@ class Trainer {
   const Training& training_;
   Observations& seen_;
   Model model_;
+  std::vector<float> own_gradient_;  // in a local step
   double best_ = 1e9;
   ExactSteps exact_;
 };

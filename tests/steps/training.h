@@ -1,5 +1,6 @@
 // A small training program that records what it sees, for the tests of this folder. It uses *exact
-// steps*: synchronous steps whose result does not depend on which nodes computed them.
+// steps*: synchronous steps whose result does not depend on which nodes computed them. Under an
+// averaging scheme it takes *local steps*, and records only what must be equal in all nodes.
 //
 // It is as awkward as users' programs are: its state changes at the start and the end of each
 // epoch, a tensor is used only now and then, one step has huge gradients, it evaluates in the
@@ -24,6 +25,7 @@ struct Training {
   SumPrecision precision = SumPrecision::fixed64;
   bool checkpoints_in_epoch = false;  // it also asks for checkpoints in the middle of epochs
   int stops_early_in_epoch = -1;      // the epoch in which it leaves the loop of epochs; -1: none
+  std::string scheme = {};            // of the job, for those who start it
   std::string identity = {};          // a text that must be equal on all nodes
   // Called after each update, with the number of steps so far and the first weight.
   std::function<void(Run&, uint64_t, float&)> after_step = {};
@@ -38,6 +40,9 @@ struct Observations {
   // The micro-batches that it has computed, and those of them that were not counted in their step.
   uint64_t computed = 0, rejected = 0;
   uint32_t replayed_steps = 0;  // steps that it passed while its model was not up to date
+  std::vector<std::pair<uint64_t, uint32_t>> trained_locally;  // steps and micro-batches
+  double last_error = 0;  // of the model, in the last evaluation
+  uint64_t examples_in_records = 0;
   float weight_after_loop = 0;  // whether or not the model was up to date
 };
 

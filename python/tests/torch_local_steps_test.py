@@ -1,0 +1,70 @@
+"""PyTorch under the averaging schemes. scheme_quality_test.py checks how well they learn."""
+
+import json
+import sys
+from pathlib import Path
+
+import hemiola
+import hemiola.torch
+import pytest
+import safetensors.torch
+import torch
+from local_steps_program import BATCH, EPOCHS, STEPS, Model
+from torch import nn
+from torch_faults_test import launch
+
+PROGRAM = [sys.executable, str(Path(__file__).with_name("local_steps_program.py"))]
+
+
+@pytest.mark.parametrize("scheme, nodes", [("diloco(8)", 3), ("gossip", 2), ("groups", 2),
+                                           ("backup_workers", 2)])
+def test_a_job_that_loses_its_leader_and_gets_a_new_node_ends_with_one_model(scheme, nodes):
+    code, output = launch(nodes, scheme, "--min-nodes", "1", program=PROGRAM)
+    assert code == 0, output
+    results = [json.loads(path.read_text()) for path in Path().glob("result.*.json")]
+    assert len(results) == nodes and all(result == results[0] for result in results)
+    assert Path("killed").is_symlink()
+    assert results[0]["steps"] == EPOCHS * STEPS
+    assert results[0]["history"]["accuracy"] > 0.9
+    assert 0.8 * STEPS * BATCH <= results[0]["history"]["samples"] <= STEPS * BATCH
+    safetensors.torch.load_model(Model(), "model.safetensors")
+
+
+def small_problem():
+    torch.manual_seed(0)
+    model = nn.Sequential(nn.Linear(2, 4), nn.Linear(4, 1))
+    data = torch.utils.data.TensorDataset(torch.randn(50, 2), torch.randn(50, 1))
+    return model, torch.optim.SGD(model.parameters(), lr=0.1), data
+
+
+def train(scheme, **options):
+    model, optimizer, data = small_problem()
+    with hemiola.torch.join(model, optimizer, scheme=scheme, quiet=True, **options) as run:
+        for step in run.loader(data, batch_size=12, micro_batch_size=5):
+            for x, y in step:
+                nn.functional.mse_loss(model(x), y).backward()
+            optimizer.step()
+    return torch.cat([parameter.detach().ravel() for parameter in model.parameters()])
+
+
+def test_alone_a_local_step_has_the_gradient_of_the_whole_batch():
+    torch.testing.assert_close(train("gossip"), train("exact"))
+
+
+def test_a_parameter_that_is_no_longer_averaged_is_noticed():
+    model, optimizer, data = small_problem()
+    with pytest.raises(hemiola.Error, match="'0.weight' has been replaced"), \
+            hemiola.torch.join(model, optimizer, scheme="gossip", quiet=True) as run:
+        model[0].weight.data = model[0].weight.data.clone()
+        for step in run.loader(data, batch_size=10):
+            list(step)
+
+
+@pytest.mark.parametrize("options, cause", [
+    ({"scheme": "ssp(3)"}, "hemiola.torch.Embedding"),
+    ({"scheme": "merge"}, "choose diloco"),
+    ({"scheme": "gossip", "state": [torch.amp.GradScaler("cpu")]}, "GradScaler")])
+def test_what_cannot_work_is_refused(options, cause):
+    model, optimizer, _ = small_problem()
+    with pytest.raises(hemiola.Error, match=cause):
+        hemiola.torch.join(model, optimizer, quiet=True, **options)

@@ -1,0 +1,134 @@
+// Local steps without failures, through the public API: who trains what, how long that takes, and
+// checkpoints. step_faults_test.cc has the failures.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <list>
+#include <set>
+
+#include "hemiola/io/temp_folder.h"
+#include "tests/steps/training.h"
+
+namespace hemiola::test {
+namespace {
+
+const std::vector<std::string> kSchemes = {"diloco", "gossip", "groups", "backup_workers"};
+
+struct Job {
+  std::vector<Observations> seen;  // by node
+  Result result;
+};
+
+// A micro-batch takes 10 ms at the speed 1.
+Config config_of(const Training& training, int nodes) {
+  return {.nodes = nodes,
+          .scheme = training.scheme,
+          .writes_files = false,
+          .output = {.quiet = true},
+          .simulation = {.ns_per_example = 1e6}};
+}
+
+Job simulate_job(const Config& config, const Training& training) {
+  Job job{std::vector<Observations>(static_cast<size_t>(config.nodes))};
+  job.result = simulate(config, [&](Run& run) {
+    train_exactly(run, training, job.seen[static_cast<size_t>(run.id())]);
+  });
+  for (const Observations& seen : job.seen) EXPECT_EQ(first_difference(seen, job.seen[0]), "");
+  return job;
+}
+
+Training long_training(const std::string& scheme, uint32_t micro_batches = 4) {
+  return {.epochs = 2, .steps_per_epoch = 200, .micro_batches = micro_batches, .scheme = scheme};
+}
+
+TEST(LocalSteps, Each_micro_batch_is_trained_once_and_counted_in_the_records) {
+  for (const std::string& scheme : kSchemes) {
+    for (const uint32_t micro_batches : {1u, 4u, 7u}) {
+      const Training training = long_training(scheme, micro_batches);
+      Config config = config_of(training, 4);
+      config.simulation.speeds = {1, 0.25, 0.5, 0.25};
+      const Job job = simulate_job(config, training);
+      std::multiset<std::pair<uint64_t, uint32_t>> trained;
+      for (const Observations& seen : job.seen) {
+        trained.insert(seen.trained_locally.begin(), seen.trained_locally.end());
+      }
+      const uint64_t warm_steps = scheme == "diloco" ? 40 : 0;
+      EXPECT_EQ(trained.size(), (400 - warm_steps) * micro_batches) << scheme;
+      EXPECT_EQ(std::ranges::adjacent_find(trained), trained.end()) << scheme;
+      EXPECT_EQ(trained.begin()->first, warm_steps) << scheme;
+      EXPECT_EQ(job.seen[0].examples_in_records, 400 * micro_batches * kExamplesPerMicroBatch);
+    }
+  }
+}
+
+// Under groups(4, 3) the nodes are not equal, because one of them waits for the next round.
+TEST(LocalSteps, Equal_nodes_share_every_step_equally) {
+  for (const std::string scheme : {"diloco", "gossip", "groups(4, 4)", "backup_workers"}) {
+    const Training training = long_training(scheme);
+    for (const Observations& seen : simulate_job(config_of(training, 4), training).seen) {
+      const auto in_one_step = [](const auto& a, const auto& b) { return a.first == b.first; };
+      EXPECT_EQ(std::ranges::adjacent_find(seen.trained_locally, in_one_step),
+                seen.trained_locally.end())
+          << scheme;
+    }
+  }
+}
+
+// The training program has a collective operation in every seventh step, which this one lacks.
+double seconds_of_plain_loop(const std::string& scheme, double latency) {
+  Config config = config_of({.scheme = scheme}, 4);
+  config.simulation.speeds = {0.25, 0.25, 0.5, 1};
+  config.simulation.latency = latency;
+  if (scheme == "diloco") config.settings = {"sync.warm_start=0"};
+  return simulate(config,
+                  [](Run& run) {
+                    std::vector<float> weights(10);
+                    ExactSteps exact = run.exact_steps(
+                        {.save = [&] { return std::vector{std::as_bytes(std::span(weights))}; },
+                         .load = [](std::span<const std::byte>) {},
+                         .averaged = {weights}});
+                    for ([[maybe_unused]] const uint64_t step : exact.steps(1000)) {
+                      for ([[maybe_unused]] const uint32_t index : exact.micro_batches(4)) {
+                        exact.contribute({.examples = kExamplesPerMicroBatch});
+                      }
+                    }
+                    run.finish();
+                  })
+      .seconds;
+}
+
+TEST(LocalSteps, Neither_slow_nodes_nor_latency_hold_up_the_others) {
+  constexpr double kIdealSeconds = 1000 * 4 * 0.01 / (0.25 + 0.25 + 0.5 + 1);
+  for (const std::string scheme : {"diloco", "gossip"}) {
+    EXPECT_LT(seconds_of_plain_loop(scheme, 0.005), 1.05 * kIdealSeconds) << scheme;
+  }
+  EXPECT_GT(seconds_of_plain_loop("consensus", 0.005), 1.5 * kIdealSeconds);  // the control
+}
+
+TEST(LocalSteps, A_checkpoint_resumes_under_any_scheme_and_on_other_nodes) {
+  for (const std::string first : {"", "diloco", "gossip"}) {
+    for (const std::string second : {"", "diloco", "backup_workers"}) {
+      const TempFolder folder;
+      Training training{.epochs = 1, .steps_per_epoch = 20, .scheme = first};
+      Config config = config_of(training, 3);
+      config.writes_files = config.simulation.checkpoints = true;
+      config.folder = folder.path("run");
+      const Job before = simulate_job(config, training);
+
+      training.epochs = 2;
+      training.scheme = config.scheme = second;
+      config.nodes = 2;
+      config.resume = config.folder;
+      const Job after = simulate_job(config, training);
+      const uint64_t in_epoch = 20 * training.micro_batches;
+      EXPECT_GE(after.seen[0].computed + after.seen[1].computed, in_epoch);
+      EXPECT_LT(after.seen[0].computed + after.seen[1].computed, 2 * in_epoch);
+      EXPECT_EQ(after.seen[0].examples_in_records, 2 * in_epoch * kExamplesPerMicroBatch)
+          << first << " then " << second;
+    }
+  }
+}
+
+}  // namespace
+}  // namespace hemiola::test
