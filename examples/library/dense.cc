@@ -49,6 +49,7 @@ int main(int, char** argv) try {
       for (size_t n : block) run.add(classify(kTrain + n, net, gradient));
     }
     run.log({{"accuracy", run.totals()[0] / kTest}});
+    run.finish();
   });
 } catch (const std::exception& error) {
   return complain(error);

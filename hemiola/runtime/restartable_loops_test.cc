@@ -131,6 +131,7 @@ TEST(RestartableLoops, A_replacement_continues_with_the_replica_of_the_others) {
       const auto sums = run.sum({1, own});
       EXPECT_EQ(sums[1], sums[0] * x[0]);
       EXPECT_NEAR(x[0], 20, 1.01);  // an interrupted iteration may count in part
+      run.finish();
     });
   });
 }

@@ -504,7 +504,6 @@ std::vector<int64_t> RowCopies::draw(uint32_t sampler, uint32_t count) {
 
 void RowCopies::take_changes(WorkerGeneration& generation) {
   push_edits(generation);
-  if (!has_replica_memory_) return;
   for (Replica& replica : replicas_) {
     if (!replica.taken && !generation.catching_up()) take_replica(generation, replica);
     replica.taken = true;

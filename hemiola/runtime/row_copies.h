@@ -90,8 +90,6 @@ class RowCopies {
   void take_changes_for_step(WorkerGeneration& generation);
   // Writes the engine's values into the replicas whose changes were taken.
   void show_replicas(WorkerGeneration& generation);
-  // The program's function has returned, and the memory of its replicas may be gone.
-  void forget_replicas() { has_replica_memory_ = false; }
   // The engine's rows are about to be replaced: remembers what the replicas were last given.
   void end_generation();
 
@@ -170,7 +168,6 @@ class RowCopies {
   std::vector<Replica> replicas_;
   std::deque<OptimizerProgress> progress_;  // by table
   std::set<uint32_t> pushed_with_adam_;     // tables, since share_adam_counts()
-  bool has_replica_memory_ = true;
   std::optional<uint64_t> block_;
   uint32_t pushed_in_block_ = 0;  // rows of exact tables
 

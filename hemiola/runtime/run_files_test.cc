@@ -90,6 +90,7 @@ TEST(RunFiles, Replicas_are_part_of_checkpoints_and_of_the_model) {
         if (epoch == 2 && fails) throw Error("enough");
       }
       EXPECT_EQ(x, std::vector<float>(300, 33));
+      run.finish();
     };
     expect_error("enough", [&] { simulate(in_folder(folder, job), work); });
     fails = false;

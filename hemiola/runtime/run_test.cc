@@ -59,7 +59,7 @@ TEST(UserProgram, Pushes_of_surviving_nodes_count_once_wherever_rows_are) {
 TEST(UserProgram, Replicas_learn_and_agree_under_every_scheme_with_a_failure) {
   uint64_t seed = 2000;
   for (const char* scheme : {"allreduce", "local(4)", "outer(2)", "gossip", "pushsum", "consensus",
-                             "backup_workers", "groups(2, 2)", "bsp", "ssp(3)"}) {
+                             "backup_workers", "groups(2, 2)", "bsp", "ssp(3)", "diloco(4)"}) {
     for (uint64_t i = 0; i < seeds_each() / 4; ++i) {
       SCOPED_TRACE(std::string(scheme) + ", seed " + std::to_string(++seed));
       Config config = with_a_kill(seed, scheme);
@@ -75,6 +75,32 @@ TEST(UserProgram, Replicas_learn_and_agree_under_every_scheme_with_a_failure) {
         const auto sums = run.sum({1, x[299]});
         EXPECT_EQ(sums[1], sums[0] * x[299]);
         EXPECT_NEAR(x[299], 1, 0.3);
+        run.finish();
+      });
+    }
+  }
+}
+
+TEST(UserProgram, Tables_stay_on_the_parameter_server_while_a_replica_is_averaged) {
+  uint64_t seed = 3000;
+  for (const char* scheme : {"allreduce", "diloco(4)", "gossip", "groups", "backup_workers"}) {
+    for (uint64_t i = 0; i < seeds_each() / 4; ++i) {
+      SCOPED_TRACE(std::string(scheme) + ", seed " + std::to_string(++seed));
+      simulate(with_a_kill(seed, scheme), [&](hemiola::Run& run) {
+        const Table visits = run.table("visits", {.dim = 1});
+        std::vector<float> x(300, 5);
+        run.replica("x", x);
+        for ([[maybe_unused]] const int epoch : run.epochs(3)) {
+          for (const Examples block : run.blocks(400, 2)) {
+            for (float& value : x) value -= 0.1f * (value - 1);
+            visits.push({static_cast<int64_t>(block[0])}, {1});
+          }
+          // Averaged, a visit would count as a fraction. After a failure it may count twice.
+          for (int64_t key = 0; key < 400; key += 38)
+            EXPECT_GE(visits.pull({key})[0][0], epoch + 1);
+        }
+        EXPECT_NEAR(x[299], 1, 0.3);
+        run.finish();
       });
     }
   }
@@ -251,6 +277,7 @@ TEST(UserProgram, A_job_on_one_node_fails_too_if_its_model_is_not_finite) {
         std::vector<float> replica(300);
         run.replica("r", replica);
         for ([[maybe_unused]] const Examples block : run.blocks(9, 1)) replica[299] = NAN;
+        run.finish();
       });
     });
     expect_error(ErrorCode::diverged, [&] {
@@ -276,9 +303,18 @@ TEST(UserProgram, A_mistake_gets_a_sentence_and_nobody_hangs) {
        [](hemiola::Run& run) {
          run.table("t", {4, 2}).push({0}, {1});
        }},
-      {"4 rows of 0", [](hemiola::Run& run) { run.table("t", {4, 0}); }},
+      {"4 rows of 0",
+       [](hemiola::Run& run) {
+         run.table("t", {4, 0});
+       }},
       {"5 rows of 1", [](hemiola::Run& run) { run.table("t", {4U + (run.id() > 0)}); }},
-      {"each worker needs its own", [&](hemiola::Run& run) { run.replica("r", common); }}};
+      {"each worker needs its own",
+       [&](hemiola::Run& run) { run.replica("r", common), run.finish(); }},
+      {"must call finish()", [](hemiola::Run& run) {
+         std::vector<float> values(3);
+         run.replica("r", values);
+         run.barrier();
+       }}};
   for (const char* scheme : {"bsp", "allreduce"}) {
     for (const auto& [sentence, mistake] : mistakes) {
       expect_error(sentence,

@@ -84,12 +84,9 @@ void Worker::run_program(const std::function<void(Run&)>& work) {
   try {
     Run run(*this);
     work(run);
-    rows.forget_replicas();
-    if (steps && !result) {
-      throw Error("a program with exact steps must call finish() while its model still exists");
-    }
-    if (declared.borrows_replicas() && !result) {
-      throw Error("a program with replicas must call finish() while they still exist");
+    if ((steps || !declared.replicas().empty()) && !result) {
+      throw Error(fmt::format("a program with {} must call finish() while its model still exists",
+                              steps ? "exact steps" : "a replica"));
     }
     if (!result) finish();
   } catch (const std::exception& error) {

@@ -306,11 +306,9 @@ struct Program {
 // others can continue. Either exception is thrown again here.
 //
 // If `work` returns without having called finish(), the run is finished after its local variables
-// are gone. The engine then no longer reads the memory of replicas, so changes to them since the
-// last collective operation are dropped, unless a step has already passed them on. Everything that
-// hooks and the Description refer to must in that case outlive `work`. Calling finish() at the end
-// of `work` avoids both, and a program with exact steps, or with replicas under an averaging
-// scheme, must do so.
+// are gone, so everything that hooks and the Description refer to must outlive `work`. A program
+// with a replica or with exact steps must call finish() itself, because the model is in its
+// variables.
 Result run(const Config& config, const std::function<void(Run&)>& work);
 Result run(const Config& config, const Program& program);
 

@@ -5,7 +5,7 @@ import re
 from conftest import ROOT
 
 # For each setting, its words that take arguments.
-WORDS = {"sync.scheme": "ssp|essp|local|outer|groups|gossip|pushsum|consensus",
+WORDS = {"sync.scheme": "ssp|essp|local|outer|diloco|groups|gossip|pushsum|consensus",
          "sync.placement": "replicate|nups",
          "sync.sampling": "pool",
          "sync.compress": "quantise|topk|lowrank",

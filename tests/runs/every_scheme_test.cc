@@ -139,8 +139,8 @@ std::string scheme_name(const testing::TestParamInfo<std::string>& scheme) {
 
 INSTANTIATE_TEST_SUITE_P(Schemes, EveryScheme,
                          testing::Values("bsp", "bsp strict", "ssp(2)", "essp(2)", "async",
-                                         "allreduce", "local(4)", "outer(4)", "gossip", "pushsum",
-                                         "consensus", "backup_workers", "groups(2, 2)"),
+                                         "allreduce", "local(4)", "outer(4)", "diloco(4)", "gossip",
+                                         "pushsum", "consensus", "backup_workers", "groups(2, 2)"),
                          scheme_name);
 
 // All codecs that a scheme accepts. One scheme of each kind is enough for codecs.

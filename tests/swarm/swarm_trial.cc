@@ -34,6 +34,8 @@ void draw_scheme(Trial& trial, Random& random) {
     return;
   }
   trial.scheme = pick(kAverages);
+  // It shares the draws of "outer", so that recorded seeds keep their other choices.
+  if (trial.scheme == "outer(3)" && trial.seed % 2 == 1) trial.scheme = "diloco(3)";
   const bool of_graph = trial.scheme == "gossip" || trial.scheme == "consensus";
   if (of_graph && random.chance(0.5)) trial.topology = pick(kGraphs);
   const bool groups = trial.scheme == "groups(2, 2)";

@@ -27,7 +27,7 @@ constexpr std::array kNames = {
     Named{Scheme::local, "local", "local(H), or merge"},
     Named{Scheme::outer, "outer", "outer(H)"},
     Named{Scheme::diloco, "diloco", "diloco or diloco(H)"},
-    Named{Scheme::groups, "groups", "groups, groups(M) or groups(M, S) with 1 < S <= M"},
+    Named{Scheme::groups, "groups", "groups(M) or groups(M, S) with 1 < S <= M, or groups"},
     Named{Scheme::gossip, "gossip", "gossip or gossip(H)"},
     Named{Scheme::pushsum, "pushsum", "pushsum or pushsum(STEPS LATE)"},
     Named{Scheme::consensus, "consensus", "consensus"},
