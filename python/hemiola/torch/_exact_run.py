@@ -24,8 +24,9 @@ from ._stepper import Stepper
 def _replica_of(model: torch.nn.Module, optimizers: Sequence[torch.optim.Optimizer],
                 objects: Sequence[Any]) -> Replica:
     if any(isinstance(thing, torch.amp.GradScaler) and thing.is_enabled() for thing in objects):
-        raise Error("a GradScaler cannot be used with an averaging scheme, because a slow node has "
-                    "no gradients in some steps; use bfloat16, which needs none")
+        raise Error("mixed precision with float16 (fp16) needs a GradScaler, which cannot be used "
+                    "with an averaging scheme, because a slow node has no gradients in some steps; "
+                    "use bfloat16 (bf16), which needs none")
     replica = Replica(model, allows_mirrors=True)
     replica.check_optimizers(optimizers)
     replica.move_tensors_in()
