@@ -3,8 +3,13 @@
 Each program runs on two nodes, and its leader is killed twice. The survivor waits for each
 replacement at a chosen point, so that it has to catch up from there. After the second kill, the
 job's logs and decisions rest on what the first replacement has received.
+
+The programs for local steps have no run on one machine to be compared with. They note every
+micro-batch and every collective operation instead, from which the tests work out what must be
+logged. Their leader is killed once.
 """
 
+import hashlib
 import json
 import os
 import signal
@@ -12,6 +17,8 @@ import time
 from pathlib import Path
 
 from jobs import Job
+
+KILLED_AFTER, JOINED_AFTER = 11, 13  # local steps; the nodes add up their tallies after 9, 12, 15
 
 
 def kill_first_at(fault):
@@ -23,15 +30,16 @@ def kill_first_at(fault):
     os.kill(os.getpid(), signal.SIGKILL)
 
 
-def wait_for_joins(count):
+def wait_until(holds):
     deadline = time.monotonic() + 200
-    while True:
-        lines = next(Path().glob("job*.jsonl")).read_text().split("\n")[:-1]
-        if any(event["event"] == "nodes_changed" and event["nodes_joined"] >= count
-               for event in map(json.loads, lines)):
-            return
-        assert time.monotonic() < deadline, "no replacement has joined"
+    while not holds():
+        assert time.monotonic() < deadline, "waited in vain"
         time.sleep(0.05)
+
+
+def wait_for_joins(count):
+    wait_until(lambda: any(event["event"] == "nodes_changed" and event["nodes_joined"] >= count
+                           for event in notes(next(Path().glob("job*.jsonl")))))
 
 
 def note(name, value):
@@ -41,7 +49,7 @@ def note(name, value):
 
 
 def notes(path):
-    return [json.loads(line) for line in Path(path).read_text().splitlines()]
+    return [json.loads(line) for line in Path(path).read_text().split("\n")[:-1]]
 
 
 def run_with_faults(program):
@@ -51,3 +59,67 @@ def run_with_faults(program):
     results = notes("results")
     assert len(results) == 2
     return results
+
+
+def hash_of(tensors):
+    return hashlib.sha256(b"".join(t.detach().numpy().tobytes() for t in tensors)).hexdigest()
+
+
+def note_operations(run, steps_done):
+    """Notes each collective operation of the run, and after how many steps it is called."""
+    def noting(name, method):
+        def call(*arguments):
+            note("operations", [steps_done(), name])
+            return method(*arguments)
+        return call
+
+    for name in ("sum", "once", "barrier", "blocks"):
+        setattr(run, name, noting(name, getattr(run, name)))
+
+
+def steps_with_operations():
+    """Returns the steps that any operation has followed, and those with one that averages."""
+    operations = notes("operations")
+    return {step for step, _ in operations}, {step for step, name in operations if name != "sum"}
+
+
+def inflict_faults_between_local_steps(run, steps_done):
+    note("begun", steps_done)
+    if steps_done == KILLED_AFTER and run.is_leader:
+        # The other node must have the result of the last sum, or it would repeat that alone.
+        wait_until(lambda: notes("begun").count(KILLED_AFTER - 1) == 2)
+        kill_first_at("kill")
+    if steps_done == JOINED_AFTER:
+        wait_for_joins(1)
+
+
+def note_micro_batch(step, **values):
+    """`step` counts from 1."""
+    note("micro_batches", {"step": step, "process": os.getpid(), **values})
+
+
+def counted_micro_batches(first_step, last_step):
+    """Leaves out those that the killed process has computed after its last sum."""
+    killed = int(os.readlink("kill")) if os.path.islink("kill") else None
+    return [noted for noted in notes("micro_batches") if first_step <= noted["step"] <= last_step
+            and not (noted["process"] == killed and noted["step"] > 9)]
+
+
+def mean_loss(micro_batches):
+    return (sum(noted["loss"] * noted["weight"] for noted in micro_batches)
+            / sum(noted["weight"] for noted in micro_batches))
+
+
+def run_local_steps(program, has_faults, scheme):
+    """Returns the result, which must be the same on both nodes.
+
+    With faults the program itself chooses the scheme, and otherwise the launcher does.
+    """
+    job = (Job(program, scheme, nodes=2) if has_faults
+           else Job(program, nodes=2, options=[f"sync.scheme={scheme}"]))
+    assert job.wait() == 0
+    first, second = notes("results")
+    assert first == second
+    assert len({noted["process"] for noted in notes("micro_batches")}) == 2 + has_faults
+    assert ("lower learning rate" in job.output) == (not has_faults)
+    return first

@@ -1,9 +1,10 @@
-"""Lightning. Importing it takes seconds, so only one test starts a job of nodes."""
+"""Lightning. Importing it takes seconds, so few tests start a job of nodes."""
 
 import csv
 import shutil
 from pathlib import Path
 
+import framework_faults as faults
 import lightning.pytorch as pl
 import lightning_program as program
 import pytest
@@ -51,6 +52,48 @@ def test_kills_of_the_leader_and_joins_change_nothing():
                                    atol=0, rtol=0)
     # The nodes have shared the six batches of a validation.
     assert notes("validated").count(2) == 6
+
+
+@pytest.mark.parametrize("scheme, has_faults", [("diloco", True), ("backup_workers", False)])
+def test_local_steps_log_the_whole_job_and_save_the_averaged_model(scheme, has_faults):
+    result = faults.run_local_steps(Path(__file__).with_name("lightning_local_program.py"),
+                                    has_faults, scheme)
+    assert result["step"] == 24 and result["rate"] == pytest.approx(0)
+    any_operation, averaging = faults.steps_with_operations()
+    assert {step for step in any_operation if step > 2} == {*range(3, 25, 3)}
+    assert averaging == {6, 12, 18, 24}
+
+    rows = logged("output")
+    by_step = {name: {int(row["step"]) + 1: row[name] for row in rows if name in row}
+               for name in ("loss_step", "loss_epoch", "indices")}
+    assert [*by_step["loss_step"]] == [*range(3, 25, 3)]
+    for step, loss in by_step["loss_step"].items():
+        expected = faults.mean_loss(faults.counted_micro_batches(step, step))
+        assert loss == pytest.approx(expected, rel=1e-5)
+    for step in (12, 18, 24):  # a micro-batch of the first epoch's exact steps may be noted twice
+        counted = faults.counted_micro_batches(step - 5, step)
+        assert by_step["loss_epoch"][step] == pytest.approx(faults.mean_loss(counted), rel=1e-5)
+        assert by_step["indices"][step] == sum(noted["index"] for noted in counted
+                                               if noted["index"] % 5 == 0)
+    assert result["metrics"]["loss_epoch"] == by_step["loss_epoch"][24]
+
+    def saved(step):
+        module = program.Classifier()
+        module.load_state_dict(torch.load(f"all/step={step}.ckpt")["state_dict"])
+        return module
+
+    assert {*map(tuple, notes("validated"))} == {
+        (step, faults.hash_of(saved(step).parameters())) for step in (12, 24)}
+    assert result["weights"] == faults.hash_of(
+        tensor for tensor in saved(24).state_dict().values() if tensor.is_floating_point())
+
+
+def test_weight_averaging_is_refused_under_an_averaging_scheme():
+    trainer = program.make(hemiola.lightning.Strategy(scheme="diloco"),
+                           callbacks=[pl.callbacks.WeightAveraging()])
+    with pytest.raises(hemiola.Error, match="WeightAveraging"):
+        trainer.fit(program.Classifier())
+    trainer.strategy.run.finish()
 
 
 @pytest.mark.parametrize("kind, options", [

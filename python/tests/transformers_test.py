@@ -1,9 +1,10 @@
-"""Hugging Face's Trainer. Importing it takes seconds, so only one test starts a job of nodes."""
+"""Hugging Face's Trainer. Importing it takes seconds, so few tests start a job of nodes."""
 
 import json
 import os
 from pathlib import Path
 
+import framework_faults as faults
 import pytest
 import torch
 import transformers
@@ -57,6 +58,38 @@ def test_kills_of_the_leader_and_joins_change_nothing(monkeypatch):
     assert notes("output/reported") == notes("alone/output/reported")
     # The nodes have shared the six batches of an evaluation.
     assert notes("evaluated").count(0) == 6
+
+
+@pytest.mark.parametrize("scheme, has_faults", [("diloco(2)", True), ("gossip", False)])
+def test_local_steps_log_the_whole_job_and_save_the_averaged_model(scheme, has_faults):
+    result = faults.run_local_steps(Path(__file__).with_name("transformers_local_program.py"),
+                                    has_faults, scheme)
+    exact_steps = {noted["step"] for noted in notes("micro_batches") if not noted["is_local"]}
+    assert exact_steps == ({1} if has_faults else set())
+    assert faults.steps_with_operations() == ({*range(3, 25, 3)}, {9, 18, 24})
+
+    logs = [logs for logs in result["history"] if "loss" in logs]
+    assert [entry["step"] for entry in logs] == [*range(3, 25, 3)]
+    assert [entry for entry in notes("output/reported") if "loss" in entry] == logs
+    for entry in logs[has_faults:]:  # exact steps are weighted differently
+        step = entry["step"]
+        expected = faults.mean_loss(faults.counted_micro_batches(step - 2, step))
+        assert entry["loss"] == pytest.approx(expected, rel=1e-5)
+        assert entry["learning_rate"] == pytest.approx(0.02 * (25 - step) / 24)
+        assert entry["grad_norm"] > 0
+    # A micro-batch of an exact step may be computed twice, so only the later ones are compared.
+    counted = faults.counted_micro_batches(4, 24)
+    tokens = logs[-1]["num_input_tokens_seen"]
+    assert tokens - logs[0]["num_input_tokens_seen"] == sum(noted["tokens"] for noted in counted)
+    operations_per_token = counted[0]["operations"] / counted[0]["tokens"]
+    assert result["history"][-2]["total_flos"] == tokens * operations_per_token
+
+    def saved(folder):
+        return faults.hash_of(transformers.GPT2LMHeadModel.from_pretrained(folder).parameters())
+
+    assert saved("output") == result["weights"]
+    assert {*map(tuple, notes("evaluated"))} == {
+        (step, saved(f"output/checkpoint-{step}")) for step in (9, 18, 24)}
 
 
 @pytest.mark.parametrize("arguments", [

@@ -3,6 +3,11 @@
 A framework believes that it runs alone, and every node runs its whole loop. The adapters replace
 three things in that loop: the micro-batches of an optimizer step (step_loop.py), the batches of an
 evaluation, and the writing of files (both collectives.py).
+
+Under an averaging scheme the steps are local, and a node knows only its own micro-batches. What it
+measures on them goes into a *tally*, which is not a part of any state that a new process gets. The
+framework sees these values only when the nodes have added up their tallies, which they do at steps
+that the counters alone decide. So the framework's state and decisions stay equal on all nodes.
 """
 
 import importlib.metadata

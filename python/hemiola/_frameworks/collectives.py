@@ -3,15 +3,19 @@
 They are made of Run.once(), Run.blocks() and Run.sum(). So they survive the failure of any node,
 and a process that is catching up gets the results that the others got. Bytes travel as a sum to
 which exactly one node contributes something other than zero.
+
+After local steps, Run.once() and Run.blocks() also average the models, which takes seconds on a
+slow network. What does not need the model, such as a line of a log, is made of sums alone.
 """
 
 import secrets
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any, TypeVar
 
 import numpy as np
 
+from .. import _exit
 from .._core import Error
 from ..torch import Run
 from .packing import pack, unpack
@@ -50,7 +54,12 @@ class Collectives:
         finally:
             self.is_local = previous
 
-    def once(self, action: Callable[[], object]) -> None:
+    def average_models(self) -> None:
+        """Gives all nodes the same model, if they may have taken local steps."""
+        if self.run.averages and not self.is_local:
+            self.run.barrier()
+
+    def once(self, action: Callable[[], object], needs_model: bool = True) -> None:
         """Runs `action` on the leader, and again on the next leader if that one fails meanwhile."""
         if self.is_local:
             if self.is_writer:
@@ -65,13 +74,27 @@ class Collectives:
                 self._set_writer(True)
                 action()
 
-        self.run.once(run_as_writer)
+        if needs_model or not self.run.averages:
+            self.run.once(run_as_writer)
+        else:
+            self._once_without_averaging(run_as_writer)
         self._set_writer(has_run)
 
-    def everywhere(self, action: Callable[[], T]) -> T:
+    def _once_without_averaging(self, action: Callable[[], None]) -> None:
+        while True:
+            # A new process is up to date after the first sum that it does not merely replay.
+            is_mine = self.run.is_up_to_date and self.run.is_leader
+            if is_mine:
+                action()
+                _exit.flush_output()
+            if self.any(is_mine):
+                break
+        self.run._random_state.advance()
+
+    def everywhere(self, action: Callable[[], T], needs_model: bool = True) -> T:
         """Runs `action` on every node. On one that survives it, is_writer is true meanwhile."""
         results: list[T] = []
-        self.once(lambda: results.append(action()))
+        self.once(lambda: results.append(action()), needs_model)
         if results:
             return results[-1]
         with self.local():
@@ -90,6 +113,10 @@ class Collectives:
     def any(self, decision: bool) -> bool:
         """Whether the decision is true on some node."""
         return decision if self.is_local else self._sum(np.array([float(decision)]))[0] > 0
+
+    def sum(self, values: Sequence[float]) -> list[float]:
+        """Adds up the values of the nodes that are members at present."""
+        return list(values) if self.is_local else self._sum(np.array(values)).tolist()
 
     def map(self, compute: Callable[[int], T], count: int) -> list[T]:
         """Returns compute(0) to compute(count - 1), each from whichever node had time for it."""

@@ -1,4 +1,4 @@
-"""Makes exact steps from a framework's DataLoader.
+"""Makes exact or local steps from a framework's DataLoader.
 
 Each batch of the DataLoader is a micro-batch, and the framework's accumulation count is the number
 of micro-batches in a step. The DataLoader is never iterated: its sampler says which examples a
@@ -106,9 +106,11 @@ class StepLoop:
     def __init__(self, run: Run, loader: Any, *, batches_per_epoch: int, accumulation: int,
                  max_steps: float, seed: int) -> None:
         if accumulation < run.workers:
-            warnings.warn(f"a step has {accumulation} micro-batches, so some of the {run.workers} "
-                          "nodes will be idle; accumulate the gradients of more, smaller batches",
-                          stacklevel=2)
+            effect = (f"each of the {run.workers} nodes will update its model in only some of the "
+                      "steps, which acts like a lower learning rate" if run.averages
+                      else f"some of the {run.workers} nodes will be idle")
+            warnings.warn(f"a step has {accumulation} micro-batches, so {effect}; accumulate the "
+                          "gradients of more, smaller batches", stacklevel=2)
         self._run = run
         self._loader = loader
         self._batches_per_epoch = batches_per_epoch
@@ -118,6 +120,11 @@ class StepLoop:
         self._index: int | None = None  # of a step that has begun, but that take() has not returned
         self._epoch_number: int | None = None
         self._epoch: _Epoch | None = None
+
+    @property
+    def is_local(self) -> bool:
+        """Whether the step that has begun is a local one."""
+        return self._run._stepper.engine.is_local
 
     def begin(self) -> int | None:
         """Ends the last step and begins the next one, unless it has begun. Returns its number.

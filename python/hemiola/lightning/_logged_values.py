@@ -51,7 +51,8 @@ def capture(trainer: pl.Trainer) -> Iterator[list[Call]]:
         yield calls
 
 
-def _sum_and_weight(call: Call, batch: Any) -> tuple[float, float]:
+def sum_and_weight(call: Call, batch: Any) -> tuple[float, float]:
+    """Returns what a call in training_step() adds to the sums over the micro-batches."""
     description, value, batch_size = call
     name, reduction = description["name"], description["reduce_fx"]
     if not isinstance(value, torch.Tensor):
@@ -67,8 +68,16 @@ def _sum_and_weight(call: Call, batch: Any) -> tuple[float, float]:
     return value.item() * weight, weight
 
 
+def log_sum(trainer: pl.Trainer, description: Description, total: float, weight: float) -> None:
+    """Logs the sum of what sum_and_weight() has returned for some micro-batches, if for any."""
+    if weight:
+        value = total if description["reduce_fx"] == "sum" else total / weight
+        tensor = torch.tensor(value, device=trainer.strategy.root_device)
+        replay(trainer, trainer._results, (description, tensor, round(weight)))
+
+
 class StepValues:
-    """The values that the micro-batches of a training step log.
+    """The values that the micro-batches of an exact step log.
 
     Attributes:
         known: The descriptions that all nodes know. Each has two places in a micro-batch's values.
@@ -84,7 +93,7 @@ class StepValues:
         values = [0.0] * (2 * len(self.known))
         self._new[index] = []
         for call in calls:
-            total, weight = _sum_and_weight(call, batch)
+            total, weight = sum_and_weight(call, batch)
             if call[0] in self.known:
                 place = 2 * self.known.index(call[0])
                 values[place] += total
@@ -108,7 +117,4 @@ class StepValues:
                     sums[place] += total
                     sums[place + 1] += weight
         for description, total, weight in zip(self.known, sums[::2], sums[1::2], strict=True):
-            if weight:
-                value = total if description["reduce_fx"] == "sum" else total / weight
-                tensor = torch.tensor(value, device=trainer.strategy.root_device)
-                replay(trainer, trainer._results, (description, tensor, round(weight)))
+            log_sum(trainer, description, total, weight)

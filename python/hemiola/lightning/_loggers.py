@@ -62,7 +62,7 @@ def share(trainer: pl.Trainer, collectives: Collectives) -> None:
 
     def log_once(metrics: dict[str, Any], step: int | None = None) -> None:
         if step is None:
-            collectives.everywhere(partial(log_metrics, metrics))
+            collectives.everywhere(partial(log_metrics, metrics), needs_model=False)
         else:  # after each batch of a validation, which is too often to wait for all nodes
             log_metrics(metrics, step)
 

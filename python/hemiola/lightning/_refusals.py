@@ -1,4 +1,4 @@
-"""Refuses the options of Lightning with which exact steps cannot work."""
+"""Refuses the options of Lightning with which Hemiola's steps cannot work."""
 
 import lightning.pytorch as pl
 from lightning.pytorch import callbacks
@@ -46,6 +46,13 @@ def check_trainer(trainer: pl.Trainer, devices: int) -> None:
             has(callbacks.OnExceptionCheckpoint) or any(
                 getattr(callback, "save_on_exception", False) for callback in trainer.callbacks),
             "all nodes take part in saving; save at intervals")})
+
+
+def check_local_steps(trainer: pl.Trainer) -> None:
+    """Checks what only an averaging scheme forbids. The launcher may have chosen that."""
+    refuse({"WeightAveraging under an averaging scheme": (
+        any(isinstance(callback, callbacks.WeightAveraging) for callback in trainer.callbacks),
+        "it keeps a second model, which would differ between the nodes; remove it")})
 
 
 def check_loops(trainer: pl.Trainer) -> None:

@@ -3,6 +3,9 @@
 Lightning's loop sees only the last micro-batch of a step, and its counters skip the others. When it
 calls training_step() for that one, this node computes its share of all micro-batches, and Lightning
 goes on with the gradient, the loss and the logged values of the whole batch.
+
+After a local step it goes on with the gradient and the loss of this node's share, and the logged
+values wait in a tally (_tally.py).
 """
 
 from collections.abc import Callable
@@ -22,7 +25,8 @@ from .._frameworks.packing import StateAtEachStep, StateWithModel, pack, unpack
 from .._frameworks.step_loop import StepLoop, check_train_loader
 from . import _loggers, _state
 from ._logged_values import StepValues, capture
-from ._refusals import check_loops, check_trainer
+from ._refusals import check_local_steps, check_loops, check_trainer
+from ._tally import Tally, metrics_are_due
 from ._validation import SharedValidation, prepare_batch
 
 
@@ -67,8 +71,13 @@ class _BeforeCallbacks(pl.Callback):
         if trainer.strategy._validation:
             trainer.strategy._validation.agree_on_metrics()
 
+    def on_train_epoch_end(self, trainer: pl.Trainer, module: pl.LightningModule) -> None:
+        # A hook may have ended the epoch after a step whose metrics were not due.
+        trainer.strategy._tally.add_up(trainer, trainer.strategy._collectives)
+
     def on_train_end(self, trainer: pl.Trainer, module: pl.LightningModule) -> None:
         trainer.strategy._leave_loop()
+        trainer.strategy._collectives.average_models()
 
     def teardown(self, trainer: pl.Trainer, module: pl.LightningModule, stage: str) -> None:
         if trainer.strategy.run:
@@ -81,7 +90,8 @@ class Strategy(SingleDeviceStrategy):
     Args:
         device: The one device of this process. The default is the first one of the accelerator.
         seed: Decides the order of the data, augmentation and dropout.
-        options: Further arguments of hemiola.torch.join(), such as `folder` or `precision`.
+        scheme: "exact", or for a slow network "diloco", "gossip", "groups" or "backup_workers".
+        options: Further arguments of hemiola.torch.join(), such as `folder` or `settings`.
 
     Attributes:
         run: The hemiola.torch.Run, from the start of training on.
@@ -89,20 +99,21 @@ class Strategy(SingleDeviceStrategy):
 
     strategy_name = "hemiola"
 
-    def __init__(self, device: str | torch.device | None = None, seed: int = 1,
-                 **options: Any) -> None:
+    def __init__(self, device: str | torch.device | None = None, seed: int = 1, *,
+                 scheme: str = "exact", **options: Any) -> None:
         super().__init__(device or "cpu")
         self.run: hemiola_torch.Run | None = None
         self.parallel_devices: list[torch.device] = []  # Lightning sets these two from `devices`
         self.num_nodes = 1  # and `num_nodes`
         self._has_own_device = device is not None
         self._seed = seed
-        self._options = options
+        self._options = {"scheme": scheme, **options}
         self._collectives: Collectives | None = None
         self._loop: StepLoop | None = None
         self._validation: SharedValidation | None = None
         self._step: hemiola_torch.Step | None = None
         self._values = StepValues()
+        self._tally = Tally()
         self._gradients: list[tuple[torch.Tensor, torch.Tensor | None]] = []
         self._before_first_step = ExitStack()
 
@@ -143,7 +154,10 @@ class Strategy(SingleDeviceStrategy):
                                     lambda saved: _state.restore_other_callbacks(trainer, saved)))
         state += [scaler] if (scaler := getattr(self.precision_plugin, "scaler", None)) else []
         self.run = hemiola_torch.join(self.lightning_module, self.optimizers, state=state,
-                                      seed=self._seed, **{"scheme": "exact", **self._options})
+                                      seed=self._seed, **self._options)
+        if self.run.averages:
+            check_local_steps(trainer)
+            self._tally.defer_decisions_by_the_clock(trainer)
         self.run.state("trainer", StateAtEachStep(self._progress, self._restore_progress))
         self._collectives = Collectives(
             self.run, lambda is_writer: _loggers.set_writer(trainer, is_writer))
@@ -164,11 +178,12 @@ class Strategy(SingleDeviceStrategy):
                 callback.disable()
 
     def _progress(self) -> list[Any]:
-        return [_state.progress(self.lightning_module.trainer), self._values.known]
+        return [_state.progress(self.lightning_module.trainer), self._values.known,
+                self._tally.known, self._tally.is_open]
 
     def _restore_progress(self, progress: list[Any]) -> None:
         _state.restore_progress(self.lightning_module.trainer, progress[0])
-        self._values.known = progress[1]
+        self._values.known, self._tally.known, self._tally.is_open = progress[1:]
 
     def _begin_step(self) -> Any:
         """Moves Lightning's counters to the last micro-batch of the next step, and returns it."""
@@ -185,12 +200,21 @@ class Strategy(SingleDeviceStrategy):
         return batch
 
     def training_step(self, *arguments: Any) -> torch.Tensor | None:
-        """Computes this node's share of the step, and returns the mean loss of all of it."""
+        """Computes this node's share of the step, and returns the mean loss of all of it.
+
+        In a local step the loss is that of this node's last share.
+        """
         step, module = self._step, self.lightning_module
+        if self._loop.is_local:
+            self._tally.begin_step()
         for batch in step:
             self._compute_micro_batch(batch, takes_index=len(arguments) > 1)
-        loss, share_with_loss, *means = step.means
-        self._values.log(module.trainer, means, len(step), self._collectives)
+        # A slow node may come to a local step without ever having had a micro-batch.
+        loss, share_with_loss, *means = step.means or (0.0, 1.0)
+        if not self._loop.is_local:
+            self._values.log(module.trainer, means, len(step), self._collectives)
+        elif step.number == 0 or metrics_are_due(module.trainer):  # a monitored name must exist
+            self._tally.add_up(module.trainer, self._collectives)
         # Lightning may call zero_grad() between this method and backward().
         self._gradients = [(parameter, parameter.grad) for parameter in module.parameters()]
         module.zero_grad(set_to_none=True)
@@ -210,8 +234,12 @@ class Strategy(SingleDeviceStrategy):
                 # Lightning divides by the accumulation count even in an epoch's shorter last step.
                 super().backward(loss * (len(step) / accumulation), self.optimizers[0])
         step.weight(1)
-        step.record(0 if loss is None else loss, loss is not None,
-                    *self._values.of_micro_batch(step.micro_batch, batch, logged))
+        if self._loop.is_local:
+            self._tally.add_micro_batch(batch, logged)
+            values = []
+        else:
+            values = self._values.of_micro_batch(step.micro_batch, batch, logged)
+        step.record(0 if loss is None else loss, loss is not None, *values)
 
     def backward(self, closure_loss: torch.Tensor, *arguments: Any, **options: Any) -> torch.Tensor:
         """Gives the parameters the gradients that training_step() has summed."""
@@ -236,11 +264,12 @@ class Strategy(SingleDeviceStrategy):
 
     def save_checkpoint(self, checkpoint: dict[str, Any], filepath: Any,
                         storage_options: Any = None) -> None:
-        was_up_to_date = not self.run or self.run.is_up_to_date
+        # Otherwise the model changes before it is written: it is loaded, or averaged.
+        is_final = not self.run or (self.run.is_up_to_date and not self.run.averages)
 
         def write() -> None:
             connector = self.lightning_module.trainer._checkpoint_connector
-            content = checkpoint if was_up_to_date else connector.dump_checkpoint(
+            content = checkpoint if is_final else connector.dump_checkpoint(
                 weights_only="optimizer_states" not in checkpoint)
             self.checkpoint_io.save_checkpoint(content, filepath, storage_options=storage_options)
 

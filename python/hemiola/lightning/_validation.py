@@ -50,6 +50,7 @@ class SharedValidation:
 
     def begin(self) -> None:
         """Is called at the start of a validation."""
+        self._collectives.average_models()
         self._was_up_to_date = self._collectives.run.is_up_to_date
         self._outputs = {}
 

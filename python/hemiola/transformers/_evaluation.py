@@ -2,7 +2,8 @@
 
 Each batch goes through the model on one node. Then every node runs Trainer's own evaluation loop on
 the outputs of all batches, so compute_metrics sees what it would see in a single process. If the
-outputs are too large to be sent, the leader evaluates alone and sends only the metrics.
+outputs are too large to be sent, the leader evaluates alone and sends only the metrics. After local
+steps, both ways begin by averaging the models.
 """
 
 from contextlib import suppress

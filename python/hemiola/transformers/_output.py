@@ -94,7 +94,8 @@ class SingleWriter:
             call = partial(call_event, event, args, state, control, **options)
             if event == "on_epoch_begin" and not self._begins_epoch:
                 return control  # from Trainer's loop, which also visits the epochs that are over
-            result = collectives.everywhere(call) if event in _WRITING_EVENTS else call()
+            result = (collectives.everywhere(call, needs_model=event != "on_log")
+                      if event in _WRITING_EVENTS else call())
             self._has_begun = True
             return result
 

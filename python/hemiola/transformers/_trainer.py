@@ -3,10 +3,13 @@
 Trainer's loop gets a placeholder for each micro-batch, so that it counts epochs and calls callbacks
 as usual. At the last placeholder of a step, this node computes its share of the real micro-batches,
 and Trainer goes on with the gradient and the loss of the whole batch.
+
+After a local step it goes on with this node's gradient and a loss of zero. The true loss and the
+counts follow from the nodes' tallies (_tally.py) before Trainer logs, evaluates or saves.
 """
 
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from typing import Any
 
 import torch
@@ -22,12 +25,13 @@ from .._frameworks.step_loop import StepLoop, check_train_loader
 from ._environment import launcher_visible
 from ._evaluation import SharedEvaluation
 from ._output import SingleWriter
+from ._tally import Tally
 
 _STATE_FIELDS = ("global_step", "epoch", "num_input_tokens_seen", "total_flos", "best_metric",
                  "best_global_step", "best_model_checkpoint")
 _TRAINER_FIELDS = ("current_flos", "_tr_loss", "_total_loss_scalar", "_globalstep_last_logged",
                    "_initial_global_step", "_initial_num_input_tokens_seen", "_position",
-                   "_planned_steps")
+                   "_planned_steps", "_steps_in_tally", "_last_mean_loss")
 _SHARDED = "every node needs the whole model and optimizer to take over from any other"
 
 
@@ -54,10 +58,14 @@ def _check_arguments(args: transformers.TrainingArguments) -> None:
 
 
 class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
-    """transformers.Trainer as a node of a Hemiola job. It takes the same arguments.
+    """transformers.Trainer as a node of a Hemiola job. It takes the same arguments, and two more.
 
     train() joins the job. From then on, all nodes must call evaluate(), log(), save_model(),
     save_state() and save_metrics() alike.
+
+    Args:
+        scheme: "exact", or for a slow network "diloco", "gossip", "groups" or "backup_workers".
+        join_options: Further arguments of hemiola.torch.join(), such as `folder` or `settings`.
 
     Attributes:
         run: The hemiola.torch.Run, from the start of train() on.
@@ -66,11 +74,16 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
     run: hemiola_torch.Run | None = None
 
     def __init__(self, model: Any = None, args: transformers.TrainingArguments | None = None,
-                 *others: Any, **options: Any) -> None:
+                 *others: Any, scheme: str = "exact", join_options: Mapping[str, Any] | None = None,
+                 **options: Any) -> None:
         if args is not None:
             _check_arguments(args)
         super().__init__(model, args, *others, **options)
+        self._join_options = {"scheme": scheme, "seed": self.args.seed, **(join_options or {})}
         self._loop: StepLoop | None = None
+        self._tally = Tally(self.args.logging_nan_inf_filter)
+        self._steps_in_tally = 0  # the job's local steps since the tallies were last added up
+        self._last_mean_loss = 0.0  # stands in for that of local steps whose tallies are all lost
         self._position = (0, 0)  # the epoch of the next step, and its number in that epoch
         self._start_time = 0.0  # of the job's training, by this node's clock
         self._last_update: tuple[Any, ...] = (None, None, None)  # step, gradient norm, rate
@@ -103,7 +116,10 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
         state += [self.accelerator.scaler] if self.accelerator.scaler else []
         with launcher_visible():
             self.run = hemiola_torch.join(self.model, self.optimizer.optimizer, state=state,
-                                          scheme="exact", seed=self.args.seed)
+                                          **self._join_options)
+        refuse({f"optim={self.args.optim.value!r} under an averaging scheme": (
+            self.run.averages and "schedule_free" in self.args.optim.value,
+            "it keeps a second model, which is not averaged; choose another optimizer")})
         self.run.state("trainer", StateAtEachStep(self._progress, self._restore_progress))
         self._use(Collectives(self.run, self._on_writer_change))
         self._loop = StepLoop(self.run, loader, batches_per_epoch=len(loader),
@@ -158,6 +174,9 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
         with replaced(self, current_gradient_accumulation_steps=1):
             for inputs in step:
                 self._compute_micro_batch(model, step, inputs)
+        if self._loop.is_local:
+            self._steps_in_tally += 1
+            return torch.zeros((), device=self.args.device)
         loss, operations, tokens = step.means
         self.current_flos += float(round(operations * step.total_weight))
         self.state.num_input_tokens_seen += round(tokens * step.total_weight)
@@ -177,6 +196,22 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
         loss = own.training_step(self, model, inputs, labels if labels is None else labels.clamp(1))
         step.weight(weight)
         step.record(loss, operations / max(weight, 1), tokens / max(weight, 1))
+        if self._loop.is_local:
+            self._tally.add_micro_batch(loss.item(), weight, operations, tokens)
+
+    def _add_up_tallies(self) -> None:
+        """Gives Trainer the whole job's loss and counts of the local steps since the last call."""
+        if not self._steps_in_tally:
+            return
+        totals = self._tally.add_up(self._collectives)
+        if totals.loss is not None:
+            self._last_mean_loss = totals.loss
+        self._tr_loss += self._last_mean_loss * self._steps_in_tally
+        self._steps_in_tally = 0
+        self.current_flos += totals.operations
+        self.state.num_input_tokens_seen += totals.tokens
+        step, _, learning_rate = self._last_update
+        self._last_update = (step, totals.gradient_norm, learning_rate)
 
     def _maybe_log_save_evaluate(self, tr_loss: torch.Tensor, grad_norm: Any, model: Any,
                                  trial: Any, epoch: int, ignore_keys: Any, start_time: float,
@@ -185,12 +220,17 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
         # in between, and have only those of a replayed step in Trainer's local variables.
         if self._last_update[0] != self.state.global_step:
             self._last_update = (self.state.global_step, grad_norm, learning_rate)
+        self._tally.end_step(grad_norm)
+        if self.control.should_log or self.control.should_evaluate or self.control.should_save:
+            self._add_up_tallies()
         _, grad_norm, learning_rate = self._last_update
         super()._maybe_log_save_evaluate(self._tr_loss, grad_norm, model, trial, epoch, ignore_keys,
                                          self._start_time, learning_rate=learning_rate)
 
     def _finalize_training(self, trial: Any, num_train_samples: int, start_time: float) -> Any:
         self._loop.close()
+        self._add_up_tallies()
+        self._collectives.average_models()
         self._remove_all_but_best_checkpoint()
         return super()._finalize_training(trial, num_train_samples, self._start_time)
 

@@ -1,0 +1,93 @@
+"""Makes self.log() report the whole job in local steps, without a message in each step.
+
+A node keeps what its micro-batches log in a tally. Lightning gets nothing of it until the nodes add
+up their tallies, which they do in the steps after which Lightning logs, validates or saves. The
+callbacks of all nodes thus always see the same metrics, although these may be some steps old.
+
+A new process starts with an empty tally, so no micro-batch counts twice. Those that a failed node
+has computed since the last sum do not count.
+"""
+
+from collections import defaultdict
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+
+import lightning.pytorch as pl
+import numpy as np
+from lightning.pytorch.callbacks import ModelCheckpoint, Timer
+
+from .._frameworks.collectives import Collectives
+from ._logged_values import Call, Description, log_sum, sum_and_weight
+
+_EARLIER_STEPS, _LAST_STEP = 0, 1
+
+
+def _key(description: Description) -> tuple[tuple[str, Any], ...]:
+    return tuple(sorted(description.items()))
+
+
+def metrics_are_due(trainer: pl.Trainer) -> bool:
+    """Whether Lightning will use the metrics after the current step. All nodes agree on this."""
+    epoch_loop, steps = trainer.fit_loop.epoch_loop, trainer.global_step + 1
+    intervals = [callback._every_n_train_steps for callback in trainer.callbacks
+                 if isinstance(callback, ModelCheckpoint)]
+    return (trainer._logger_connector.should_update_logs or trainer.is_last_batch
+            or steps == trainer.max_steps
+            or epoch_loop._should_check_val_fx(trainer.fit_loop._data_fetcher)
+            or any(interval > 0 and steps % interval == 0 for interval in intervals))
+
+
+class Tally:
+    """What this node's micro-batches have logged since the last call of add_up().
+
+    Attributes:
+        known: The descriptions that all nodes know, in the order in which they are summed.
+        is_open: Whether the job has taken a local step since then. All nodes agree on this.
+    """
+
+    def __init__(self) -> None:
+        self.known: list[Description] = []
+        self.is_open = False
+        # A sum and a weight, both for the earlier steps and for the last one.
+        self._sums: dict[Any, np.ndarray] = defaultdict(partial(np.zeros, (2, 2)))
+
+    def begin_step(self) -> None:
+        self.is_open = True
+        for sums in self._sums.values():
+            sums[_EARLIER_STEPS] += sums[_LAST_STEP]
+            sums[_LAST_STEP] = 0
+
+    def add_micro_batch(self, batch: Any, calls: list[Call]) -> None:
+        for call in calls:
+            self._sums[_key(call[0])][_LAST_STEP] += sum_and_weight(call, batch)
+
+    def add_up(self, trainer: pl.Trainer, collectives: Collectives) -> None:
+        """Logs the sums of all nodes. It is a collective operation that averages no models."""
+        if not self.is_open:
+            return
+        while True:
+            new = [dict(key) for key in self._sums if dict(key) not in self.known]
+            own = np.ravel([self._sums[_key(description)] for description in self.known])
+            some_are_new, *sums = collectives.sum([len(new), *own])
+            if not some_are_new:
+                break
+            self.known += collectives.exchange({0: new} if new else {}, 1).get(0, [])
+        self._sums.clear()
+        self.is_open = False
+        for description, parts in zip(self.known, np.reshape(sums, (-1, 2, 2)).tolist(),
+                                      strict=True):
+            # Both parts count for the epoch, and the later call gives the value of the step.
+            for total, weight in parts:
+                log_sum(trainer, description, total, weight)
+
+    def defer_decisions_by_the_clock(self, trainer: pl.Trainer) -> None:
+        """Lets callbacks read the clock only after a sum, because the nodes then have to agree."""
+        def after_sums_only(hook: Callable[..., None], *arguments: Any, **options: Any) -> None:
+            if not self.is_open:
+                hook(*arguments, **options)
+
+        for callback in trainer.callbacks:
+            if isinstance(callback, Timer) or (isinstance(callback, ModelCheckpoint)
+                                               and callback._train_time_interval is not None):
+                callback.on_train_batch_end = partial(after_sums_only, callback.on_train_batch_end)

@@ -1,0 +1,57 @@
+"""The loss and the counts of local steps, which Trainer gets only as sums over all nodes.
+
+A node adds only what it has computed itself, and a new process starts with an empty tally. So no
+micro-batch counts twice. Those that a failed node has computed since the last sum do not count.
+"""
+
+import math
+from typing import Any, NamedTuple
+
+from .._frameworks.collectives import Collectives
+
+
+class Totals(NamedTuple):
+    """Of all nodes. A mean is None if no node has had a value for it."""
+
+    loss: float | None
+    gradient_norm: float | None  # the mean over the nodes of the norm in their last update
+    operations: float
+    tokens: int
+
+
+class Tally:
+    """What this node has computed since the last call of add_up()."""
+
+    def __init__(self, skips_non_finite_losses: bool) -> None:
+        self._skips_non_finite_losses = skips_non_finite_losses
+        self._clear()
+
+    def add_micro_batch(self, loss: float, weight: float, operations: float, tokens: int) -> None:
+        if weight > 0 and (math.isfinite(loss) or not self._skips_non_finite_losses):
+            self._weighted_loss += weight * loss
+            self._weight += weight
+        self._operations += operations
+        self._tokens += tokens
+        self._has_trained_in_step = True
+
+    def end_step(self, gradient_norm: Any) -> None:
+        """Keeps the norm, which is a number or a tensor, unless the step has had no gradient."""
+        if self._has_trained_in_step:
+            self._gradient_norm = gradient_norm
+        self._has_trained_in_step = False
+
+    def add_up(self, collectives: Collectives) -> Totals:
+        """Is a collective operation that does not average the models."""
+        has_norm = self._gradient_norm is not None
+        loss, weight, norm, norms, operations, tokens = collectives.sum([
+            self._weighted_loss, self._weight, float(self._gradient_norm) if has_norm else 0.0,
+            has_norm, self._operations, self._tokens])
+        self._clear()
+        return Totals(loss / weight if weight else None, norm / norms if norms else None,
+                      operations, round(tokens))
+
+    def _clear(self) -> None:
+        self._weighted_loss = self._weight = self._operations = 0.0
+        self._tokens = 0
+        self._gradient_norm: Any = None
+        self._has_trained_in_step = False
