@@ -1,4 +1,4 @@
-"""The program that torch_local_steps_test.py runs on several nodes: `local_steps_program.py SCHEME`.
+"""`local_steps_program.py SCHEME`, which torch_local_steps_test.py runs on several nodes.
 
 Its model has BatchNorm, tied and frozen parameters, and a layer in bfloat16. The leader kills
 itself after the warm start, and the others wait until its replacement has joined. Each process that

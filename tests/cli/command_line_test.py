@@ -14,8 +14,7 @@ from conftest import EVENTS, alive, end, free_port, nodes_of, time_limit, wait_u
 
 SCHEMES = ["bsp", "bsp strict", "ssp(3)", "essp(3)", "async"]
 AVERAGES = ["allreduce", "local(4)", "outer(4)", "diloco(4)", "groups(2, 2)", "gossip", "pushsum",
-            "consensus",
-            "backup_workers"]
+            "consensus", "backup_workers"]
 LONG = ["train.epochs=1000000", "data.examples=200000", "--quiet"]
 
 

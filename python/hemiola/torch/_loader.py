@@ -131,9 +131,9 @@ class Step(abc.ABC):
     loop ends, `.grad` is the gradient of the whole batch's mean loss, and the same on every node.
     Its memory is used again in the next step.
 
-    In a local step, under an averaging scheme, `.grad`, `means` and `total_weight` are those of this
-    node's micro-batches. A slow node has none in some steps. Every `.grad` is then None, so that the
-    optimizer does nothing, and `means` stay as they were in its last step.
+    In a local step, under an averaging scheme, `.grad`, `means` and `total_weight` are those of
+    this node's micro-batches. A slow node has none in some steps. Every `.grad` is then None, so
+    that the optimizer does nothing, and `means` stay as they were in its last step.
 
     In a model with embeddings each node takes steps of its own. The "whole batch" is then, here and
     below, this node's share of a batch, and `index` and `number` estimate how far the job is.

@@ -1,8 +1,8 @@
 """Trains a model with embeddings: each node steps its own optimizer on its share of each batch.
 
 The dense parameters are a replica (../_replica.py), whose changes the engine averages over the
-nodes, and the rows of embeddings are in tables. No node waits for a sum of gradients, so unlike with
-exact steps the result depends a little on the number of nodes and on timing.
+nodes, and the rows of embeddings are in tables. No node waits for a sum of gradients, so unlike
+with exact steps the result depends a little on the number of nodes and on timing.
 
     run.py          declares everything to the engine
     loader.py       cuts the engine's blocks into steps
