@@ -101,8 +101,14 @@ EXCEPTIONS = {
     "hemiola/average/replicas/options.cc": "settings: job/sync_test.cc",
     "hemiola/average/replicas/strategy.cc":
         "needs a job around it: tests/averaging/average_mean_test.cc",
+    "hemiola/average/schemes/chunk_exchange.cc":
+        "needs a job around it: tests/averaging/average_chunks_test.cc",
+    "hemiola/average/schemes/diloco.cc":
+        "needs a job around it: tests/averaging/average_diloco_test.cc",
     "hemiola/average/schemes/gossip.cc":
         "needs a job around it: tests/averaging/average_gossip_test.cc",
+    "hemiola/average/schemes/mean_in_place.cc":
+        "needs a job around it: tests/averaging/average_borrowed_test.cc",
     "hemiola/average/schemes/mean_rounds.cc":
         "needs a job around it: tests/averaging/average_mean_test.cc",
     "hemiola/average/schemes/merging.cc":

@@ -41,20 +41,30 @@ AverageStateMachine::AverageStateMachine(ReplicaSet& replicas, bool membership_c
   if (membership_changed) at_start_.emplace(replicas_);
 }
 
-void AverageStateMachine::prepare_handover() {
-  if (!strategy_ || (at_start_ && !ready_)) return;  // unchanged since the last membership change
-  if (replicas_.is_borrowed()) {
-    for (const WorkerId w : replica_group_.local()) {
-      replica_group_.fold_in_mass(w, strategy_->mass(w));
+// The program of a worker that is in a call will continue from its rows as they are. The values
+// already have that worker's changes, which the next collect_changes() would add again, or they are
+// in the middle of a mean. So only the rows are kept.
+void AverageStateMachine::prepare_borrowed_handover() {
+  mean_in_place_->abandon();
+  for (const WorkerId w : replica_group_.local()) {
+    const ReplicaGroup::State& state = replica_group_.state(w);
+    if (state.has_all_changes() || state.mean) {
+      replicas_.of(w).forget_values();
+    } else if (strategy_) {
+      replica_group_.fold_in_masses(w, strategy_->masses(w));
     }
-    return;
   }
+}
+
+void AverageStateMachine::prepare_handover() {
+  if (replicas_.is_borrowed()) return prepare_borrowed_handover();
+  if (at_start_ && !ready_) return;  // unchanged since the last membership change
   for (const WorkerId w : replica_group_.local()) {
     if (!replica_group_.state(w).has_all_changes()) replicas_.of(w).collect_changes();
   }
   strategy_->prepare_handover();
   for (const WorkerId w : replica_group_.local()) {
-    replica_group_.update_rows(w, strategy_->mass(w));
+    replica_group_.update_rows(w, strategy_->masses(w));
     pack(replicas_.layout(), replicas_.of(w).rows(), replica_group_.values(w));
   }
 }
@@ -85,8 +95,8 @@ void AverageStateMachine::on(Event& event, Instant now, Outbox& out) {
   handle(event, now, out);
   streams_.send_all(replica_group_.place().self, first, out);
   // The chunks of a mean travel in both directions and so acknowledge each other. An `accept` is
-  // acknowledged at once, because no reply follows it and its sender would otherwise keep a whole
-  // model in memory for each partner.
+  // acknowledged at once, because no reply need follow it, and its sender would otherwise keep a
+  // chunk in memory for each partner.
   if (!arrived || kind == Kind::chunk_part || kind == Kind::chunk_mean) return;
   streams_.acknowledge(arrived->envelope.from, kind == Kind::accept, out);
 }
@@ -247,7 +257,7 @@ void AverageStateMachine::end_pass(Outbox& out) {
   strategy_->all_idle();
   for (const WorkerId w : replica_group_.local()) {
     ReplicaGroup::State& state = replica_group_.state(w);
-    if (!replicas_.shared()) replica_group_.update_rows(w, strategy_->mass(w));
+    if (!replicas_.shared()) replica_group_.update_rows(w, strategy_->masses(w));
     out.complete(*std::exchange(state.idle, nullptr));
   }
 }
@@ -259,13 +269,11 @@ void AverageStateMachine::try_mean(Outbox& out) {
   if (mean_in_place_) return begin_mean_in_place(out);
   merging_all_ = strategy_->merge_all(out);
   if (merging_all_) return;
-  double weight = 0;
   sum_.assign(replica_group_.values(), 0);
   for (const WorkerId w : replica_group_.local()) {
     vec().add(sum_.data(), replica_group_.values(w).data(), sum_.size());
-    weight += strategy_->mass(w);
   }
-  if (mean_.begin(sum_, weight, out)) end_mean(out);
+  if (mean_.begin(sum_, replica_group_.place().workers_per_node, out)) end_mean(out);
 }
 
 // With a strategy, the workers come from an IdleCall, which has collected their changes.
@@ -278,8 +286,7 @@ void AverageStateMachine::begin_mean_in_place(Outbox& out) {
       if (replica.has_started()) replica.collect_changes();
       replica.has_started() ? replica.update_rows() : replica.start_from_rows();
     }
-    const double mass = strategy_ ? strategy_->mass(w) : 1;
-    parts.push_back({&replica, replica_group_.state(w).mean->has_model ? mass : 0});
+    parts.push_back({&replica, replica_group_.state(w).mean->has_model});
   }
   if (mean_in_place_->begin(std::move(parts), are_equal, out)) end_mean_in_place(out);
 }
@@ -316,14 +323,19 @@ void AverageStateMachine::end_mean(Outbox& out) {
   for (const WorkerId w : replica_group_.local()) {
     MeanCall& call = *std::exchange(replica_group_.state(w).mean, nullptr);
     const auto values = replica_group_.values(w);
-    const double scale = 1 / strategy_->mass(w);
+    const std::span<const double> masses = strategy_->masses(w);
     call.norm2 = norm2;
     call.fingerprint = fingerprint_of(values);
     call.reasons = strategy_->reasons();
     call.distance2 = 0;
-    for (size_t i = 0; i < sum_.size(); ++i) {
-      const double d = values[i] * scale - sum_[i];
-      call.distance2 += d * d;
+    for (uint32_t chunk = 0; chunk < replica_group_.chunks(); ++chunk) {
+      const double scale = masses.empty() ? 1 : 1 / masses[chunk];
+      const auto own = replica_group_.values(w, chunk);
+      const auto mean = replica_group_.chunking().chunk_of(std::span(sum_), chunk);
+      for (size_t i = 0; i < own.size(); ++i) {
+        const double d = own[i] * scale - mean[i];
+        call.distance2 += d * d;
+      }
     }
     out.complete(call);
   }

@@ -65,6 +65,7 @@ class AverageStateMachine : public StateMachine {
   static constexpr Duration kLongWait = seconds(10);
   static constexpr uint64_t kWarningTag = 0;
 
+  void prepare_borrowed_handover();
   void handle(Event& event, Instant now, Outbox& out);
   void on_call(AverageCall& call, Instant now, Outbox& out);
   void on_step(StepCall& call, Instant now, Outbox& out);

@@ -22,6 +22,7 @@ Duration transient(uint64_t seed, uint32_t n, WorkerId w, uint32_t step) {
 Trial backup_trial(uint64_t seed) {
   Trial trial;
   trial.seed = seed;
+  trial.has_tiny_chunks = one_seed_in_five(seed);
   trial.options.rule = parse_average("backup_workers");
   trial.options.topology = kTopologies[seed % std::size(kTopologies)];
   Random random(seed);
@@ -278,6 +279,7 @@ TEST(AverageBackup, It_sends_replicas_along_used_edges_and_a_few_notes) {
   trial.nodes = 8;
   trial.workers_per_node = 1;
   trial.floats = 1000;
+  trial.has_tiny_chunks = false;
   RoundsWatch watch(trial);
   size_t most = 0;
   uint64_t models = 0;

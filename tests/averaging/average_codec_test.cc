@@ -54,6 +54,7 @@ Trial troubled_codec_trial(const char* rule, uint64_t seed) {
   trial.nodes = 1 + static_cast<uint32_t>(random.below(6));
   trial.workers_per_node = 1 + static_cast<uint32_t>(random.below(2));
   trial.floats = 1 + static_cast<uint32_t>(random.below(60));
+  trial.has_tiny_chunks = one_seed_in_five(seed);
   trial.passes = 1 + static_cast<uint32_t>(random.below(3));
   trial.network.latency = microseconds(20 + static_cast<int64_t>(random.below(2000)));
   trial.steps_of = [seed](WorkerId w) { return static_cast<uint32_t>(mix(seed, w.value) % 30); };
@@ -98,6 +99,17 @@ TEST_P(AverageCodec, Without_gradients_all_come_to_the_mean_and_nearer_with_ever
       }
       EXPECT_LT(before, 1) << codec << " " << topology;
     }
+  }
+}
+
+TEST_P(AverageCodec, All_come_to_the_mean_also_in_tiny_chunks) {
+  uint64_t seed = 0;
+  for (const char* codec : codecs_for(GetParam())) {
+    Trial trial = codec_trial(GetParam(), codec, ++seed);
+    trial.floats = 20;
+    trial.has_tiny_chunks = true;
+    trial.steps = 400;
+    EXPECT_LT(consensus_of(trial).error, 1) << codec;
   }
 }
 

@@ -15,6 +15,7 @@ const char* const kGraphs[] = {"", "ring", "random(3)", "complete", "star", "tor
 Trial consensus_trial(uint64_t seed) {
   Trial trial;
   trial.seed = seed;
+  trial.has_tiny_chunks = one_seed_in_five(seed);
   trial.options.rule = parse_average("consensus");
   trial.options.topology = kGraphs[seed % std::size(kGraphs)];
   Random random(seed);

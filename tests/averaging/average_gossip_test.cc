@@ -34,6 +34,7 @@ Trial troubled_gossip_trial(uint64_t seed) {
   const char* topologies[] = {"", "ring", "star", "tree", "torus", "one-peer", "expander(3)"};
   Trial trial = gossip_trial(seed, 1 + static_cast<uint32_t>(random.below(7)),
                              topologies[random.below(std::size(topologies))]);
+  trial.has_tiny_chunks = one_seed_in_five(seed);
   trial.options.rule.every = 1 + static_cast<uint32_t>(random.below(3));
   trial.workers_per_node = 1 + static_cast<uint32_t>(random.below(3));
   trial.passes = 1 + static_cast<uint32_t>(random.below(3));
@@ -130,6 +131,7 @@ TEST(AverageGossip, Without_gradients_all_come_to_the_mean_of_the_starts) {
       Trial trial = gossip_trial(seed, 8, topology);
       if (topology == "cliques") set_bridge(trial);
       trial.steps = 600;
+      trial.has_tiny_chunks = seed == 5;
       EXPECT_LT(consensus_of(trial).error, 1e-3) << topology << " " << seed;
     }
   }
@@ -180,6 +182,20 @@ TEST(AverageGossip, Nobody_gets_stuck_on_any_graph) {
     }
   }
   EXPECT_GT(exchanges, 100'000u);
+}
+
+TEST(AverageGossip, Nobody_gets_stuck_in_the_middle_of_an_exchange) {
+  uint64_t seed = 0;
+  for (const auto& [topology, nodes] : kCrowds) {
+    Trial trial = crowded_trial(++seed, nodes, topology);
+    trial.floats = 9;
+    trial.has_tiny_chunks = true;
+    trial.steps = 300;
+    trial.deadline = Instant{milliseconds(2 * trial.steps).ns};
+    Result result;
+    EXPECT_LT(drift_of_the_mean(trial, &result), 1e-5) << topology << " " << nodes;
+    EXPECT_GT(result.reasons["the partner was free"], nodes * 2) << topology << " " << nodes;
+  }
 }
 
 TEST(AverageGossip, Those_who_keep_others_waiting_get_stuck) {

@@ -14,6 +14,7 @@ namespace {
 Trial groups_trial(uint64_t seed) {
   Trial trial;
   trial.seed = seed;
+  trial.has_tiny_chunks = one_seed_in_five(seed);
   Random random(mix(seed, 0x96));
   trial.nodes = 1 + static_cast<uint32_t>(random.below(9));
   trial.workers_per_node = 1 + static_cast<uint32_t>(random.below(3));
@@ -181,6 +182,7 @@ struct TwoNodes {
     out.sends = std::move(left);
   }
   float value(uint32_t n) const { return sets[n]->of(WorkerId{n}).values()[0]; }
+  float trains_on(uint32_t n) const { return sets[n]->of(WorkerId{n}).rows()[0]; }
 
   std::unique_ptr<ReplicaSet> sets[2];
   NodeCore nodes[2] = {NodeCore(NodeId{0}), NodeCore(NodeId{1})};
@@ -188,20 +190,34 @@ struct TwoNodes {
   Outbox out;
 };
 
-// Two phases: members apply the mean when the controller knows that all have received all of it.
-TEST(AverageGroups, The_mean_is_taken_only_when_all_of_it_is_with_all) {
+TEST(AverageGroups, Deltas_are_added_when_they_arrive_but_nobody_continues_before_all_have_them) {
   TwoNodes two("groups(2, 2)");
   two.step(0, 4);
   two.step(1, 8);
-  two.deliver_all_but(Kind::done);
-  ASSERT_EQ(two.out.sends.size(), 1u);
-  EXPECT_EQ(two.value(0), 4);
-  EXPECT_EQ(two.value(1), 8);
-  two.deliver_all_but(Kind::close);
+  two.deliver_all_but(Kind::block_delta);
   EXPECT_EQ(two.value(0), 6);
   EXPECT_EQ(two.value(1), 8);
-  two.deliver_all_but(Kind::idle);
+  two.deliver_all_but(Kind::done);
+  ASSERT_EQ(two.out.sends.size(), 1u);
   EXPECT_EQ(two.value(1), 6);
+  EXPECT_EQ(two.trains_on(0), 4);
+  EXPECT_EQ(two.trains_on(1), 8);
+  two.deliver_all_but(Kind::close);
+  EXPECT_EQ(two.trains_on(0), 6);
+  EXPECT_EQ(two.trains_on(1), 8);
+  two.deliver_all_but(Kind::idle);
+  EXPECT_EQ(two.trains_on(1), 6);
+}
+
+TEST(AverageGroups, The_default_groups_work_for_any_small_number_of_workers) {
+  for (const uint32_t workers : {1u, 2u, 3u, 5u}) {
+    for (const bool has_tiny_chunks : {false, true}) {
+      Trial trial = plain_trial("groups", workers);
+      trial.has_tiny_chunks = has_tiny_chunks;
+      EXPECT_LT(consensus_of(trial).error, 1e-3) << workers;
+      EXPECT_LT(drift_of_the_mean(trial), 1e-5) << workers;
+    }
+  }
 }
 
 // If a member was late, its values are newer than the mean that it receives.

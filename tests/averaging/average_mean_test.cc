@@ -12,6 +12,7 @@ namespace {
 Trial mean_trial(const std::string& rule, uint64_t seed) {
   Trial trial;
   trial.seed = seed;
+  trial.has_tiny_chunks = one_seed_in_five(seed);
   trial.options.rule = parse_average(rule);
   Random random(seed);
   trial.nodes = 1 + static_cast<uint32_t>(random.below(5));
@@ -201,6 +202,7 @@ TEST(AverageMean, Replicas_that_were_averaged_through_a_codec_are_equal_bit_by_b
       trial.options.codec = codec;
       trial.nodes = 3;
       trial.floats = 5000;
+      trial.has_tiny_chunks = rule == std::string("local(3)");
       trial.steps = 240;
       const auto target = [](uint32_t w, size_t i) {
         return static_cast<float>(mix(w, i) % 1000) * 1e-3f;
@@ -229,6 +231,7 @@ TEST(AverageMean, It_sends_what_the_pattern_says) {
   trial.nodes = 4;
   trial.workers_per_node = 1;
   trial.floats = 64'000;
+  trial.has_tiny_chunks = false;
   trial.steps = 10;
   const Result result = run(trial);
   const double wanted = 4 * (10 + 1) * 2 * 0.75 * 64'000 * sizeof(float);

@@ -36,6 +36,7 @@ TEST(AverageMerge, Each_change_reaches_each_node_once_whatever_the_speeds_and_li
         seed % 50 == 0 ? 400'000 : up_to(40);  // more chunks than are sent at once
     Trial trial = merge_trial(up_to(5), rows, [&](uint32_t) { return up_to(10) - 1; });
     trial.seed = seed;
+    trial.has_tiny_chunks = one_seed_in_five(seed);
     trial.passes = 3;
     trial.workers_per_node = up_to(3);
     trial.options.merge_rounds = up_to(12);

@@ -28,21 +28,23 @@ struct Watch {
 void watch(Trial& trial, Watch& watched) {
   trial.after_event = [&watched, nodes = trial.nodes,
                        per = trial.workers_per_node](const Strategies& strategies) {
-    double sum = 0;
+    std::vector<double> sums(strategies[0]->masses(WorkerId{0}).size());  // by chunk
     watched.lateness = {};
     for (uint32_t n = 0; n < nodes; ++n) {
       const PushSum& push_sum = at(strategies, n);
       watched.lateness += push_sum.lateness();
       for (uint32_t w = n * per; w < (n + 1) * per; ++w) {
-        const double mass = push_sum.mass(WorkerId{w});
-        watched.least_mass = std::min(watched.least_mass, mass);
-        sum += mass;
+        const auto masses = push_sum.masses(WorkerId{w});
+        watched.least_mass = std::min(watched.least_mass, std::ranges::min(masses));
+        for (size_t chunk = 0; chunk < sums.size(); ++chunk) sums[chunk] += masses[chunk];
       }
       for (const PushSum::Pushed& p : push_sum.open()) {
-        if (!at(strategies, p.to.value / per).has(p.to, p.from, p.step)) sum += p.mass;
+        if (!at(strategies, p.to.value / per).has(p)) sums[p.chunk] += p.mass;
       }
     }
-    watched.mass_drift = std::max(watched.mass_drift, std::abs(sum - nodes * per));
+    for (const double sum : sums) {
+      watched.mass_drift = std::max(watched.mass_drift, std::abs(sum - nodes * per));
+    }
   };
 }
 
@@ -77,6 +79,7 @@ Trial troubled_push_trial(uint64_t seed) {
   const char* topologies[] = {"", "exponential", "ring", "star", "tree", "torus", "expander(3)"};
   Trial trial = push_trial(seed, 1 + static_cast<uint32_t>(random.below(7)),
                            topologies[random.below(std::size(topologies))]);
+  trial.has_tiny_chunks = seed % 12 == 0;  // the watch makes these runs expensive
   trial.options.rule.late = static_cast<uint32_t>(random.below(5));
   trial.workers_per_node = 1 + static_cast<uint32_t>(random.below(3));
   trial.passes = 1 + static_cast<uint32_t>(random.below(3));
@@ -125,8 +128,8 @@ TEST(AveragePushSum, A_share_behind_one_that_was_lost_is_taken_when_both_come_ag
   }
   EXPECT_EQ(job.value(0) + job.value(1), 12);
   EXPECT_EQ(job.value(1), 8);
-  EXPECT_EQ(job.strategy(0).mass(WorkerId{0}), 0.25);
-  EXPECT_EQ(job.strategy(1).mass(WorkerId{1}), 1.75);
+  EXPECT_EQ(job.strategy(0).masses(WorkerId{0})[0], 0.25);
+  EXPECT_EQ(job.strategy(1).masses(WorkerId{1})[0], 1.75);
   EXPECT_TRUE(job.up_again(0).empty());
 }
 
@@ -138,6 +141,7 @@ TEST(AveragePushSum, Idle_workers_let_nobody_run_dry_or_wait_for_ever) {
         Trial trial = push_trial(nodes * 10 + long_ones, nodes, topology);
         trial.options.rule.late = long_ones % 3;
         trial.passes = 2;
+        trial.has_tiny_chunks = nodes == 3 && long_ones == 2;
         trial.steps_of = [=](WorkerId w) {
           return mix(w.value, nodes) % nodes < long_ones ? 300 : w.value % 3;
         };
@@ -159,6 +163,7 @@ TEST(AveragePushSum, Without_gradients_all_come_to_the_mean_of_the_starts) {
       Trial trial = push_trial(seed, 4 + static_cast<uint32_t>(seed % 5), topology);
       trial.options.rule.late = static_cast<uint32_t>(seed % 5);
       trial.steps = 300;
+      trial.has_tiny_chunks = seed > 8;
       EXPECT_LT(consensus_of(trial).error, 1e-3) << topology << " " << seed;
     }
   }
@@ -273,7 +278,7 @@ double most_uneven_weight(uint64_t seed, bool steps_by_mass) {
   };
   std::vector<double> masses(trial.nodes, 1);
   trial.after_event = [&](const Strategies& strategies) {
-    for (uint32_t w = 0; w < masses.size(); ++w) masses[w] = strategies[w]->mass(WorkerId{w});
+    for (uint32_t w = 0; w < masses.size(); ++w) masses[w] = strategies[w]->masses(WorkerId{w})[0];
   };
   if (steps_by_mass) trial.options.sabotage = Sabotage::bare_quotient;
   trial.change = [&](WorkerId w, uint32_t step, std::span<float> x) {
@@ -332,6 +337,19 @@ TEST(AveragePushSum, A_worker_with_little_mass_does_not_diverge) {
     }
     EXPECT_GT(furthest_in_descent(seed, 1.5f, Sabotage::bare_quotient), 1e3) << seed;
   }
+}
+
+TEST(AveragePushSum, A_checkpoint_keeps_the_mass_of_every_chunk) {
+  Trial trial = push_trial(3, 5, "");
+  trial.options.chunking = {.values = 1, .window = 1};
+  trial.steps = 3;
+  scattered_starts(trial);
+  const Result saved = run(trial);
+  trial.resumes_from = saved.checkpoints;
+  trial.steps = 0;
+  EXPECT_EQ(run(trial).values, saved.values);
+  trial.resumes_state = false;
+  EXPECT_NE(run(trial).values, saved.values);
 }
 
 TEST(AveragePushSum, The_same_seed_gives_the_same_bits) {

@@ -20,6 +20,7 @@ Trial rounds_trial(const char* rule, uint64_t seed) {
   const char* const topologies[] = {"", "ring", "random(3)", "complete", "star", "torus", "tree"};
   Trial trial;
   trial.seed = seed;
+  trial.has_tiny_chunks = one_seed_in_five(seed);
   trial.options.rule = parse_average(rule);
   trial.options.topology = topologies[seed % std::size(topologies)];
   Random random(seed);

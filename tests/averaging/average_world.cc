@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <cmath>
+#include <cstring>
+#include <stdexcept>
 
 #include "hemiola/average/replicas/calls.h"
 
@@ -12,55 +14,252 @@ struct Job {
   const Trial& trial;
   Result& result;
   std::vector<std::unique_ptr<ReplicaSet>> sets;
+  std::vector<const AverageStateMachine*> machines;
+  std::vector<const Strategy*> strategies;  // empty until all nodes have one
+  std::vector<std::vector<float>> memory;   // by worker, if replicas are borrowed
+  std::vector<size_t> in_flight;            // bytes, by sender and receiver
+  uint32_t barrier_arrivals = 0;
+
+  void find_strategies() {
+    for (const AverageStateMachine* machine : machines) strategies.push_back(&machine->strategy());
+  }
 };
 
-// Lets Trial::meddle change what a state machine sends.
+// Measures what a state machine sends, and lets Trial::meddle change it.
 class Meddled : public StateMachine {
  public:
-  Meddled(std::unique_ptr<StateMachine> inner, const Trial& trial)
-      : inner_(std::move(inner)), trial_(trial) {}
+  Meddled(std::unique_ptr<StateMachine> inner, Job& job, NodeId self)
+      : inner_(std::move(inner)), job_(job), self_(self) {}
 
   void on(Event& event, Instant now, Outbox& out) override {
+    if (const auto* arrived = std::get_if<MessageArrived>(&event)) {
+      size_t& bytes = in_flight(arrived->envelope.from, self_);
+      bytes -= std::min(bytes, arrived->envelope.body.size());
+    }
     const size_t first = out.sends.size();
     inner_->on(event, now, out);
-    if (trial_.meddle) trial_.meddle(out.sends, first);
+    Result& result = job_.result;
+    for (const Outbox::Send& send : std::span(out.sends).subspan(first)) {
+      result.largest_message = std::max(result.largest_message, send.body.size());
+      in_flight(self_, send.to) += send.body.size();
+      result.most_in_flight = std::max(result.most_in_flight, in_flight(self_, send.to));
+    }
+    if (job_.trial.meddle) job_.trial.meddle(out.sends, first);
   }
 
  private:
+  size_t& in_flight(NodeId from, NodeId to) {
+    return job_.in_flight[from.value * job_.trial.nodes + to.value];
+  }
+
   std::unique_ptr<StateMachine> inner_;
-  const Trial& trial_;
+  Job& job_;
+  const NodeId self_;
 };
 
-void work(WorkerPort& port, Job& job, uint32_t node) {
-  const Trial& trial = job.trial;
-  const WorkerId worker = port.worker();
-  ReplicaSet& set = *job.sets[node];
-  Replica& replica = set.of(worker);
-  const std::span<float> rows(replica.rows(), trial.floats);
-  const uint32_t steps = trial.steps_of ? trial.steps_of(worker) : trial.steps;
-  StepCall step;
-  IdleCall idle;
-  MeanCall mean;
-  const auto call = [&](auto& c) {
-    c.done.store(0);
-    port.call(c);
-  };
-  uint32_t count = 0;
-  for (uint32_t pass = 0; pass < trial.passes; ++pass) {
-    for (uint32_t s = 0; s < steps; ++s, ++count) {
-      port.spend(trial.time ? trial.time(worker, count) : milliseconds(1));
-      if (trial.change) trial.change(worker, count, rows);
-      call(step);
-      job.result.delays[worker.value].add(step.delay);
-      job.result.step_ends[worker.value].push_back(port.now());
+// Copies the state of a strategy into a checkpoint, or back.
+class CheckpointFields final : public StateFields {
+ public:
+  CheckpointFields(Checkpoint& checkpoint, bool saves) : checkpoint_(checkpoint), saves_(saves) {}
+
+  void number(std::string_view name, uint64_t& value) override {
+    copy(checkpoint_.counts, name, value);
+  }
+  void number(std::string_view name, double& value) override {
+    copy(checkpoint_.numbers, name, value);
+  }
+  void floats(std::string_view name, std::vector<float>& values) override {
+    copy(checkpoint_.vectors, name, values);
+  }
+  void floats(std::string_view name, std::span<float> values) override {
+    std::vector<float> whole(values.begin(), values.end());
+    floats(name, whole);
+    std::copy_n(whole.begin(), values.size(), values.begin());
+  }
+
+ private:
+  template <class Map, class T>
+  void copy(Map& saved, std::string_view name, T& value) {
+    if (saves_) saved[std::string(name)] = value;
+    value = saved.at(std::string(name));
+  }
+
+  Checkpoint& checkpoint_;
+  const bool saves_;
+};
+
+// The program of one worker.
+class Program {
+ public:
+  Program(WorkerPort& port, Job& job, uint32_t node)
+      : port_(port),
+        job_(job),
+        trial_(job.trial),
+        worker_(port.worker()),
+        node_(node),
+        model_(is_borrowed() ? std::span(job.memory[worker_.value])
+                             : std::span(job.sets[node]->of(worker_).rows(), trial_.floats)) {}
+
+  void run() {
+    if (is_borrowed()) {
+      if (trial_.initialise) trial_.initialise(worker_, model_);
+      mean_.are_equal = !trial_.initialise;
+      mean_.has_model = worker_ != trial_.without_model;
+      take_mean();
+      mean_.are_equal = false;
+      mean_.has_model = true;
     }
-    call(idle);
-    call(mean);
-    job.result.distances[pass] += mean.distance2 / trial.workers();
-    if (worker.value == 0) {
-      job.result.means.emplace_back(set.mean(), set.mean() + trial.floats);
+    const uint32_t steps = trial_.steps_of ? trial_.steps_of(worker_) : trial_.steps;
+    for (uint32_t pass = 0; pass < trial_.passes; ++pass) {
+      for (uint32_t s = 0; s < steps; ++s) take_step(pass * steps + s);
+      call(idle_);
+      if (!trial_.takes_mean_after_each_pass && pass + 1 < trial_.passes) continue;
+      take_mean();
+      job_.result.distances[pass] += mean_.distance2 / trial_.workers();
+      const float* mean = is_borrowed() ? model_.data() : job_.sets[node_]->mean();
+      if (worker_.value == 0) job_.result.means.emplace_back(mean, mean + trial_.floats);
+    }
+    if (!is_borrowed() && worker_ == job_.sets[node_]->place().first_worker()) save();
+  }
+
+ private:
+  bool is_borrowed() const { return trial_.borrowed_arrays > 0; }
+
+  void call(Call& c) {
+    c.done.store(0);
+    port_.call(c);
+  }
+
+  // Runs `wait`, during which the engine must leave a borrowed model alone. NaN reveals a read, but
+  // hides an addition, so it is not always used.
+  template <class F>
+  void guarded(bool with_nan, F&& wait) {
+    if (!is_borrowed()) return wait();
+    const std::vector<float> model(model_.begin(), model_.end());
+    if (with_nan) std::ranges::fill(model_, NAN);
+    const std::vector<float> before(model_.begin(), model_.end());
+    wait();
+    if (std::memcmp(before.data(), model_.data(), model_.size_bytes()) != 0) {
+      throw std::logic_error("the engine wrote to the memory of a program that was computing");
+    }
+    std::ranges::copy(model, model_.begin());
+  }
+
+  void take_step(uint32_t step) {
+    guarded(mix(trial_.seed, worker_.value, step) % 2 == 0,
+            [&] { port_.spend(trial_.time ? trial_.time(worker_, step) : milliseconds(1)); });
+    if (trial_.change) trial_.change(worker_, step, model_);
+    if (trial_.examples_of) step_.examples = trial_.examples_of(worker_);
+    if (trial_.is_hidden_in_call && trial_.is_hidden_in_call(worker_, step)) {
+      guarded(true, [&] { call(step_); });
+    } else {
+      call(step_);
+    }
+    job_.result.delays[worker_.value].add(step_.delay);
+    job_.result.step_ends[worker_.value].push_back(port_.now());
+  }
+
+  // A mean of borrowed replicas is followed by a barrier.
+  void take_mean() {
+    call(mean_);
+    if (!is_borrowed()) return;
+    auto& means = job_.result.after_means[worker_.value];
+    means.emplace_back(model_.begin(), model_.end());
+    if (++job_.barrier_arrivals == trial_.workers()) job_.find_strategies();
+    guarded(false, [&] {
+      while (job_.barrier_arrivals < means.size() * trial_.workers()) {
+        port_.sleep(microseconds(300));
+      }
+    });
+  }
+
+  void save() {
+    const ReplicaSet& set = *job_.sets[node_];
+    Checkpoint& checkpoint = job_.result.checkpoints[node_];
+    CheckpointFields fields(checkpoint, true);
+    CheckpointCall save_call;
+    save_call.fields = &fields;
+    call(save_call);
+    checkpoint.mean.assign(set.mean(), set.mean() + set.layout().floats());
+    for (uint32_t w = 0; w < trial_.workers_per_node; ++w) {
+      const float* rows = set.of(WorkerId{worker_.value + w}).rows();
+      checkpoint.rows.emplace_back(rows, rows + set.layout().floats());
     }
   }
+
+  WorkerPort& port_;
+  Job& job_;
+  const Trial& trial_;
+  const WorkerId worker_;
+  const uint32_t node_;
+  const std::span<float> model_;
+  StepCall step_;
+  IdleCall idle_;
+  MeanCall mean_;
+};
+
+AverageOptions options_of(const Trial& trial) {
+  AverageOptions options = trial.options;
+  options.seed = trial.seed;
+  if (!trial.has_tiny_chunks) return options;
+  const size_t most = std::clamp<size_t>(trial.floats / 2, 1, 7);
+  options.chunking.values =
+      std::max<size_t>(1 + mix(trial.seed, 1) % most, (trial.floats + 9) / 10);
+  options.chunking.window = 1 + static_cast<uint32_t>(mix(trial.seed, 2) % 3);
+  return options;
+}
+
+// `parts` consecutive arrays, of which some may be empty.
+std::vector<std::span<float>> cut_into(uint32_t parts, std::span<float> all) {
+  std::vector<std::span<float>> arrays;
+  for (size_t i = 0; i < parts; ++i) {
+    const size_t from = all.size() * i / parts;
+    arrays.push_back(all.subspan(from, all.size() * (i + 1) / parts - from));
+  }
+  return arrays;
+}
+
+std::unique_ptr<ReplicaSet> make_replicas(Job& job, const Place& place) {
+  const Trial& trial = job.trial;
+  if (trial.borrowed_arrays > 0) {
+    std::vector<BorrowedMemory> memory;
+    for (uint32_t w = 0; w < trial.workers_per_node; ++w) {
+      const std::span<float> all = job.memory.emplace_back(trial.floats + trial.statistics);
+      memory.push_back({cut_into(trial.borrowed_arrays, all.first(trial.floats)),
+                        cut_into(trial.borrowed_arrays, all.subspan(trial.floats))});
+    }
+    return std::make_unique<ReplicaSet>(std::move(memory), place, options_of(trial));
+  }
+  // One row, or rows of one number, so that all numbers are contiguous.
+  const bool many = trial.options.rule.merges();
+  TableSpec spec{
+      .name = "x", .rows = many ? trial.floats : 1, .row_length = many ? 1 : trial.floats};
+  if (trial.options.merge.rule == MergePlan::Rule::adagrad)
+    spec = {"x", trial.floats / 2, 2, 1, {}};
+  return std::make_unique<ReplicaSet>(trial.tables.empty() ? std::vector{spec} : trial.tables,
+                                      place, options_of(trial));
+}
+
+void resume(const Trial& trial, ReplicaSet& set, AverageStateMachine& machine) {
+  Checkpoint checkpoint = trial.resumes_from[set.place().self.value];
+  std::ranges::copy(checkpoint.mean, set.mean());
+  for (uint32_t w = 0; w < trial.workers_per_node; ++w) {
+    std::ranges::copy(checkpoint.rows[w],
+                      set.of(WorkerId{set.place().first_worker().value + w}).rows());
+  }
+  CheckpointFields fields(checkpoint, false);
+  machine.resume(trial.resumes_state ? &fields : nullptr);
+}
+
+// The worker's model, as the strategy has it.
+std::vector<float> model_of(const ReplicaSet& set, const Strategy& strategy, WorkerId worker) {
+  const std::span<const float> values = set.of(worker).values();
+  const std::span<const double> masses = strategy.masses(worker);
+  std::vector<float> model(values.begin(), values.end());
+  for (size_t i = 0; i < model.size() && !masses.empty(); ++i) {
+    model[i] = static_cast<float>(values[i] * (1 / masses[i / set.options().chunking.values]));
+  }
+  return model;
 }
 
 }  // namespace
@@ -84,49 +283,46 @@ Result run(const Trial& trial) {
   result.step_ends.resize(trial.workers());
   result.delays.resize(trial.workers());
   result.distances.resize(trial.passes);
-  Job job{trial, result, {}};
+  result.after_means.resize(trial.workers());
+  result.checkpoints.resize(trial.nodes);
+  Job job{.trial = trial, .result = result};
+  job.in_flight.resize(trial.nodes * trial.nodes);
   sim::WorldOptions options;
   options.seed = trial.seed;
   options.network = trial.network;
   options.start_spread = trial.start_spread;
   options.faults = trial.faults;
   options.deadline = trial.deadline;
-  std::vector<const Strategy*> strategies;
-  if (trial.after_event) options.after_event = [&] { trial.after_event(strategies); };
+  if (trial.after_event) {
+    options.after_event = [&] {
+      if (!job.strategies.empty()) trial.after_event(job.strategies);
+    };
+  }
   sim::World world(options);
-  // One row, or rows of one number, so that all numbers are contiguous.
-  const bool many = trial.options.rule.merges();
-  TableSpec spec{
-      .name = "x", .rows = many ? trial.floats : 1, .row_length = many ? 1 : trial.floats};
-  if (trial.options.merge.rule == MergePlan::Rule::adagrad)
-    spec = {"x", trial.floats / 2, 2, 1, {}};
   Membership membership{Generation{1}, {}};
   for (uint32_t n = 0; n < trial.nodes; ++n) {
     const Place place{NodeId{n}, trial.nodes, trial.workers_per_node};
-    AverageOptions average = trial.options;
-    average.seed = trial.seed;
-    job.sets.push_back(std::make_unique<ReplicaSet>(
-        trial.tables.empty() ? std::vector{spec} : trial.tables, place, average));
+    job.sets.push_back(make_replicas(job, place));
     auto machine = std::make_unique<AverageStateMachine>(*job.sets.back());
-    strategies.push_back(&machine->strategy());
+    if (!trial.resumes_from.empty()) resume(trial, *job.sets.back(), *machine);
+    job.machines.push_back(machine.get());
     auto core = std::make_unique<NodeCore>(NodeId{n});
-    core->add(StateMachineId::average, std::make_unique<Meddled>(std::move(machine), trial));
-    world.add_node(std::move(core), [&job, n](WorkerPort& port) { work(port, job, n); });
+    core->add(StateMachineId::average,
+              std::make_unique<Meddled>(std::move(machine), job, NodeId{n}));
+    world.add_node(std::move(core), [&job, n](WorkerPort& port) { Program(port, job, n).run(); });
     membership.members.push_back({NodeId{n}, "sim", trial.workers_per_node, place.first_worker()});
   }
+  if (trial.borrowed_arrays == 0) job.find_strategies();
   world.start_without_cluster(membership);
   result.outcome = world.run();
-  for (uint32_t n = 0; n < trial.nodes; ++n) {
-    const auto id = NodeId{n};
-    for (const auto& [reason, times] : strategies[n]->reasons()) result.reasons[reason] += times;
-    result.bytes_sent += world.counters(id).bytes_sent;
-    result.messages += world.counters(id).messages_sent;
+  for (uint32_t n = 0; n < job.strategies.size(); ++n) {
+    const Strategy& strategy = *job.strategies[n];
+    for (const auto& [reason, times] : strategy.reasons()) result.reasons[reason] += times;
+    result.bytes_sent += world.counters(NodeId{n}).bytes_sent;
+    result.messages += world.counters(NodeId{n}).messages_sent;
     for (uint32_t w = 0; w < trial.workers_per_node; ++w) {
       const WorkerId worker{n * trial.workers_per_node + w};
-      const auto values = job.sets[n]->of(worker).values();
-      const double scale = 1 / strategies[n]->mass(worker);
-      auto& kept = result.values.emplace_back();
-      for (const float v : values) kept.push_back(static_cast<float>(v * scale));
+      result.values.push_back(model_of(*job.sets[n], strategy, worker));
     }
   }
   return result;

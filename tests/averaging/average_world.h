@@ -16,6 +16,15 @@
 
 namespace hemiola::averaging {
 
+// What a node saves at the end of a run.
+struct Checkpoint {
+  std::vector<std::vector<float>> rows;  // by worker of the node
+  std::vector<float> mean;
+  std::map<std::string, uint64_t, std::less<>> counts;
+  std::map<std::string, double, std::less<>> numbers;
+  std::map<std::string, std::vector<float>, std::less<>> vectors;
+};
+
 struct Trial {
   uint64_t seed = 1;
   uint32_t nodes = 4;
@@ -25,11 +34,32 @@ struct Trial {
   uint32_t floats = 33;           // the length of a replica
   uint32_t passes = 1;            // like epochs
   uint32_t steps = 20;            // of each worker, per pass
+  // Replaces options.chunking by chunks of a few values and a window of 1 to 3, chosen from the
+  // seed. A long replica gets longer chunks, so that it has at most 10.
+  bool has_tiny_chunks = false;
+  bool takes_mean_after_each_pass = true;  // otherwise only after the last
+  // By node, from Result::checkpoints. Empty: the run starts from the beginning.
+  std::vector<Checkpoint> resumes_from;
+  bool resumes_state = true;  // of the strategy, and not only the replicas
+
+  // If it is not 0, the replicas are borrowed, and each consists of this many arrays. The run
+  // throws if the engine writes to them while their worker computes, and a read then yields NaN.
+  uint32_t borrowed_arrays = 0;
+  // The number of statistics in a borrowed replica. They follow the parameters in all vectors
+  // below.
+  uint32_t statistics = 0;
+  // Sets a borrowed replica before the first mean. Empty: all are zeros, and known to be equal.
+  std::function<void(WorkerId, std::span<float>)> initialise;
+  WorkerId without_model = kNoWorker;  // in the first mean
+  // Whether a borrowed replica is NaN also during the call that ends this step.
+  std::function<bool(WorkerId, uint32_t step)> is_hidden_in_call;
 
   // Changes the worker's replica in a step of the run. Empty: nothing changes.
   std::function<void(WorkerId, uint32_t step, std::span<float>)> change;
   // The duration of a step. Empty: a millisecond.
   std::function<Duration(WorkerId, uint32_t step)> time;
+  // The number of examples in each step of a worker. Empty: one.
+  std::function<uint64_t(WorkerId)> examples_of;
   // The number of steps of each worker per pass, if they differ.
   std::function<uint32_t(WorkerId)> steps_of;
 
@@ -56,12 +86,21 @@ struct Result {
   // How often the scheme gave each reason for a decision, summed over all nodes.
   std::map<std::string, uint64_t> reasons;
   uint64_t bytes_sent = 0, messages = 0;
+  // In bytes. The second is the most on any link, and is meaningful only without faults.
+  size_t largest_message = 0, most_in_flight = 0;
+  // Of borrowed replicas, by worker: its arrays after each mean, of which the first precedes all
+  // steps.
+  std::vector<std::vector<std::vector<float>>> after_means;
+  std::vector<Checkpoint> checkpoints;  // by node; not of borrowed replicas
 
   // The mean of element `at` over all workers' replicas.
   double mean(size_t at) const;
   // The largest difference between any worker's numbers and `wanted`.
   double furthest_from(std::span<const double> wanted) const;
 };
+
+// For Trial::has_tiny_chunks. It is independent of other choices that depend on the seed.
+inline bool one_seed_in_five(uint64_t seed) { return mix(seed, 0x3c) % 5 == 0; }
 
 // Throws the exceptions of workers and checks.
 Result run(const Trial& trial);

@@ -1,5 +1,6 @@
 #include "hemiola/average/groups/codec.h"
 
+#include <algorithm>
 #include <stdexcept>
 #include <string>
 
@@ -16,10 +17,19 @@ constexpr uint64_t kDraws = 0x96c0;
 GroupCodec::GroupCodec(LinkBasis& basis, WorkerId self)
     : basis_(&basis), random_(mix(basis.seed, self.value, kDraws)) {}
 
-std::vector<float>& GroupCodec::copy(std::map<WorkerId, std::vector<float>>& copies, WorkerId of) {
-  std::vector<float>& copy = copies[of];
-  if (copy.empty()) copy = basis_->start;
-  return copy;
+template <class F>
+void GroupCodec::for_each_known(Known& known, const Block& range, F&& f) {
+  const Chunking& chunking = basis_->chunking;
+  known.resize(chunking.count(basis_->start.size()));
+  for (size_t at = range.from; at < range.end();) {
+    const auto chunk = static_cast<uint32_t>(at / chunking.values);
+    const std::span<const float> start = chunking.chunk_of(basis_->start, chunk);
+    if (known[chunk].empty()) known[chunk].assign(start.begin(), start.end());
+    const size_t within = at % chunking.values;
+    const size_t count = std::min(start.size() - within, range.end() - at);
+    f(known[chunk].data() + within, at - range.from, count);
+    at += count;
+  }
 }
 
 void GroupCodec::forget() {
@@ -42,22 +52,27 @@ void GroupCodec::unpack(std::span<const std::byte> message, std::span<float> x) 
 
 GroupCodec::Message GroupCodec::encode_block(WorkerId to, const Block& of,
                                              std::span<const float> values) {
-  float* const known = copy(sent_copies_, to).data() + of.from;
   std::vector<float>& change = basis_->change;
   change.assign(values.begin(), values.end());
-  vec().subtract(change.data(), known, of.count);
+  for_each_known(sent_copies_[to], of, [&](const float* known, size_t at, size_t count) {
+    vec().subtract(&change[at], known, count);
+  });
   Message message = pack(change);
-  vec().add(known, change.data(), of.count);
+  for_each_known(sent_copies_[to], of, [&](float* known, size_t at, size_t count) {
+    vec().add(known, &change[at], count);
+  });
   return message;
 }
 
 Bytes GroupCodec::decode_block(WorkerId from, const Block& of, std::span<const std::byte> message) {
-  std::vector<float>& change = basis_->change;
-  change.resize(of.count);
-  unpack(message, change);
-  float* const known = copy(received_copies_, from).data() + of.from;
-  vec().add(known, change.data(), of.count);
-  return Bytes::copy_of(std::as_bytes(std::span<const float>(known, of.count)));
+  MutableBytes block(of.count * sizeof(float));
+  const std::span<float> values(reinterpret_cast<float*>(block.data()), of.count);
+  unpack(message, values);
+  for_each_known(received_copies_[from], of, [&](float* known, size_t at, size_t count) {
+    vec().add(known, &values[at], count);
+    vec().copy(&values[at], known, count);
+  });
+  return std::move(block).freeze();
 }
 
 }  // namespace hemiola

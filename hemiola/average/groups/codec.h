@@ -32,7 +32,7 @@ class GroupCodec {
 
   using Message = std::vector<std::byte>;
 
-  // Encodes the block's values for a worker of another node.
+  // `of` is a chunk of a block. Encodes its values for a worker of another node.
   Message encode_block(WorkerId to, const Block& of, std::span<const float> values);
   // Decodes a message and returns the sender's block as floats. Throws std::runtime_error if the
   // message is invalid.
@@ -52,13 +52,17 @@ class GroupCodec {
   }
 
  private:
-  // Returns the entry of `copies` for this worker, and creates it if necessary.
-  std::vector<float>& copy(std::map<WorkerId, std::vector<float>>& copies, WorkerId of);
+  // The decoded sums for one peer, by chunk of the model. Most chunks never travel between the two
+  // workers, and stay empty.
+  using Known = std::vector<std::vector<float>>;
+
+  // Calls f(known values, offset in `range`, count) for each contiguous part of the range.
+  template <class F>
+  void for_each_known(Known& known, const Block& range, F&& f);
 
   LinkBasis* basis_;
   Random random_;
-  // The decoded sums for the whole model, by peer.
-  std::map<WorkerId, std::vector<float>> sent_copies_, received_copies_;
+  std::map<WorkerId, Known> sent_copies_, received_copies_;
 };
 
 }  // namespace hemiola

@@ -11,9 +11,11 @@ namespace {
 constexpr size_t kValues = 40;
 
 LinkBasis basis_of(const char* codec) {
+  static const std::vector<float> start(kValues, 5);
   LinkBasis basis;
   basis.codec = make_codec(codec);
-  basis.start.assign(kValues, 5);
+  basis.start = start;
+  basis.chunking.values = 7;  // so that blocks begin and end within chunks
   return basis;
 }
 

@@ -142,7 +142,7 @@ void GroupController::on_done(MemberState& member, const GroupHead& head, Instan
   try_close_trade();
 }
 
-// Commits the round, now that all participants have all deltas. Its mean can be traded only if the
+// Ends the round, now that all participants have all deltas. Its mean can be traded only if the
 // values included all deltas of the last trade. While this group proposes or runs a trade, the
 // owners keep their previous mean.
 void GroupController::end_round(Instant now) {

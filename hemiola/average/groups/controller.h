@@ -4,10 +4,9 @@
 //
 // In a *round* the members average with each other, and in a *trade* two groups do. Either ends
 // with each participant adding a correction, its *delta*, to its copy of the model. The controller
-// decides when a round begins, who takes part, and with which other group to trade. Rounds and
-// trades are committed in two phases, so that either all participants apply their deltas or none:
-// members send `done` when they have all deltas, the controller answers `close`, and they confirm
-// with `ended` when they have applied them.
+// decides when a round begins, who takes part, and with which other group to trade. It also finds
+// out when one is over: members send `done` when they have added all deltas, the controller answers
+// `close` when all have, and they confirm that with `ended`.
 #pragma once
 
 #include <optional>
@@ -42,8 +41,8 @@ class GroupController {
     bool was_ready = false;   // when the last round began
     bool has_deltas = false;  // in the current round
     uint32_t round = 0;       // the last one it took part in
-    uint32_t taken = 0;       // the last round whose deltas are in its values
-    // In the current trade: whether it has received all deltas, and whether it has applied them.
+    uint32_t taken = 0;       // the last round for which it has sent `ended`
+    // In the current trade: whether it has sent `done`, and whether it has sent `ended`.
     bool has_trade = false, took_trade = false;
     Instant ready_since;
     std::optional<Instant> released;  // when it was allowed to begin its current step
@@ -92,7 +91,7 @@ class GroupController {
     uint32_t other = 0;  // the other group's number
     uint32_t other_size = 0;
     std::vector<WorkerId> other_owners;  // its members that each hold a slice of its mean
-    size_t left = 0;  // members that lack deltas; once closed, that have not applied them
+    size_t left = 0;  // members that lack deltas; once closed, that have not sent `ended`
     // Its `done` or `close`, and its `ended`, have come.
     bool other_ready = false, other_ended = false;
   };

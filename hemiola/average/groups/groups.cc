@@ -87,6 +87,7 @@ void GroupRounds::handle_in_plan(LocalWorker& s, const GroupMessage& message, In
     case Kind::block:
     case Kind::block_delta:
     case Kind::block_mean:
+    case Kind::chunk_taken:
       s.member.on_message(message, out);
       return;
     case Kind::regrouped:

@@ -13,15 +13,15 @@
 // patent 11,373,116, claim 1. The code calls a slice a *block*; it is unrelated to blocks of
 // training data. Each participant owns one block. The others send it their values of that block, it
 // computes the mean, and it returns to each sender a delta: the mean minus what that sender sent.
-// When every participant has the deltas of all blocks, they add them to their values and continue.
-// The values of a late member are not touched.
+// The participants add the deltas to their values, and continue when all of them have. The values
+// of a late member are not touched.
 //
 // An exchange between two groups, called a *trade*, for which nobody waits. Each group's latest
 // mean is still spread over the owners of its blocks, and the two groups may have cut it
 // differently. So each owner exchanges values with those owners in the other group whose blocks
 // overlap its own. It computes the mean of both groups, weighted by their sizes, and sends the
-// members of its own group the delta from their group's mean to this joint mean. Either all members
-// of both groups apply it, or none.
+// members of its own group the delta from their group's mean to this joint mean. All values travel
+// in chunks, which member.h describes.
 //
 // The deltas of a round or a trade add up to zero over the workers that apply them, whatever else
 // has changed the values meanwhile. The mean over all workers is therefore preserved.

@@ -9,8 +9,6 @@
 namespace hemiola {
 namespace {
 
-float* floats_in(std::byte* at) { return reinterpret_cast<float*>(at); }
-
 uint32_t index_in(const std::vector<WorkerId>& workers, WorkerId worker) {
   const auto at = std::lower_bound(workers.begin(), workers.end(), worker);
   if (at == workers.end() || *at != worker) refuse("a message of a worker that does not take part");
@@ -31,10 +29,23 @@ GroupMember::GroupMember(ReplicaGroup& replica_group, GroupSender& sender, Worke
   group_ = plan_->group_of(self_);
 }
 
-GroupHead GroupMember::head_to(WorkerId to, const GroupHead& of) const {
-  GroupHead head = of;
+Block GroupMember::chunk_of(const Segment& segment, uint32_t chunk) const {
+  const size_t size = replica_group_.chunking().values;
+  return overlap(segment.range, {segment.range.from + chunk * size, size});
+}
+
+std::span<const float> GroupMember::mean_of(const Work& work, const Block& range) const {
+  return std::span(work.mean).subspan(range.from - block(work.index, work.owners).from,
+                                      range.count);
+}
+
+GroupHead GroupMember::head_to(WorkerId to, const Work& work, uint32_t segment,
+                               uint32_t chunk) const {
+  GroupHead head = work.head;
   head.from = self_;
   head.to = to;
+  head.segment = segment;
+  head.chunk = chunk;
   return head;
 }
 
@@ -80,24 +91,78 @@ void GroupMember::on_message(const GroupMessage& message, Outbox& out) {
     return;
   }
   Work& work = works_[key];
-  if (announces) {
-    if (work.announced) refuse("a round that was announced before");
-    message.kind == Kind::begin_round ? begin_round(work, message) : begin_trade(work, message);
-  } else if (!work.announced) {
-    work.early.push_back(message);
-  } else if (message.kind == Kind::block_delta) {
-    on_delta(work, message);
-  } else {
-    on_part(work, message);
+  if (!announces) return work.announced ? on_chunk(work, message) : work.early.push_back(message);
+  if (work.announced) refuse("a round that was announced before");
+  work.head = head;
+  message.kind == Kind::begin_round ? begin_round(work, message) : begin_trade(work, message);
+  work.announced = true;
+  for (const GroupMessage& early : std::exchange(work.early, {})) on_chunk(work, early);
+}
+
+void GroupMember::add_segment(Work& work, const Block& range, WorkerId owner,
+                              WorkerId other) const {
+  const uint32_t chunks = replica_group_.chunking().count(range.count);
+  work.segments.push_back({.range = range, .owner = owner, .other = other, .chunks = chunks});
+  work.deltas_left += chunks;
+}
+
+void GroupMember::on_chunk(Work& work, const GroupMessage& message) {
+  const GroupHead& head = message.head;
+  if (head.segment >= work.segments.size() || head.chunk >= work.segments[head.segment].chunks) {
+    refuse("a chunk that the model does not have");
+  }
+  if (message.kind == Kind::block_delta) return on_delta(work, message);
+  const bool is_trade = head.work == GroupWork::trade;
+  if (work.segments[head.segment].owner != self_ || is_trade == (message.kind == Kind::block)) {
+    refuse("a block that this worker does not own");
+  }
+  if (message.kind == Kind::block) return on_block(work, message);
+  message.kind == Kind::block_mean ? on_block_mean(work, message) : on_taken(work, message);
+}
+
+void GroupMember::on_delta(Work& work, const GroupMessage& message) {
+  const GroupHead& head = message.head;
+  Segment& segment = work.segments[head.segment];
+  const std::span<float> values = values_of(chunk_of(segment, head.chunk));
+  const bool is_trade = head.work == GroupWork::trade;
+  const bool is_encoded = is_trade ? codec_.has_value() : encoded(head.from);
+  const bool fits = head.from == segment.owner && head.chunk == segment.added &&
+                    (is_encoded || message.tail.size() == values.size_bytes());
+  if (!fits) refuse("a delta of a wrong size, or a repeated one");
+  if (is_encoded) {
+    chunk_delta_.resize(values.size());
+    codec_->unpack(message.tail.span(), chunk_delta_);
+  }
+  if (is_encoded && is_trade) {
+    const auto share = static_cast<float>(work.is_lower ? -work.weight : work.weight);
+    for (float& difference : chunk_delta_) difference *= share;
+  }
+  const float* delta = is_encoded ? chunk_delta_.data() : floats_of(message.tail).data();
+  const bool is_overwritten = !is_trade && work.index == kNobody;
+  (is_overwritten ? vec().copy : vec().add)(values.data(), delta, values.size());
+  count_delta(work, segment);
+  if (!is_trade && !is_overwritten) send_block_window(work, head.segment);
+  // Only an answer that the owner waits for is sent, so that none is in flight after `close`.
+  if (is_trade && head.chunk + replica_group_.chunking().window < segment.chunks) {
+    sender_.send(Kind::chunk_taken, head_to(segment.owner, work, head.segment, head.chunk));
   }
 }
 
-// Every owner whose block is not empty sends a delta.
-void GroupMember::announce(Work& work) {
-  work.announced = true;
-  work.deltas.resize(work.owners.size());
-  for (uint32_t b = 0; b < work.owners.size(); ++b)
-    work.deltas_left += block(b, work.owners).count > 0;
+void GroupMember::count_delta(Work& work, Segment& segment) {
+  ++segment.added;
+  if (--work.deltas_left == 0) sender_.send(Kind::done, head_to(controller(), work));
+}
+
+void GroupMember::end(Work work, const GroupMessage& message, Outbox& out) {
+  replica_group_.others_changed(self_);
+  sender_.send(Kind::ended, head_to(controller(), work));
+  if (message.head.work == GroupWork::trade || work.index == kNobody) return;
+  Reader reader(message.tail);
+  if (reader.get<uint32_t>() > 0) {
+    mean_ = {message.head.id, work.index, work.owners.size(), std::move(work.mean)};
+  }
+  if (work.sequence == last_report_.sequence && replica_group_.waits(self_))
+    replica_group_.release(self_, out);
 }
 
 void GroupMember::begin_round(Work& work, const GroupMessage& message) {
@@ -111,243 +176,186 @@ void GroupMember::begin_round(Work& work, const GroupMessage& message) {
   }
   if (!reader.finished() || work.owners.empty() || !rising(work.owners))
     refuse("a round without members");
-  announce(work);
-  if (work.index == kNobody) return take_early(work);
-  const auto values = replica_group_.values(self_);
-  work.parts.resize(work.owners.size());
-  if (block(work.index, work.owners).count > 0) work.parts_left = work.owners.size();
   for (uint32_t b = 0; b < work.owners.size(); ++b) {
-    const Block part = block(b, work.owners);
-    if (part.count == 0) continue;
-    if (b != work.index) {
-      send_block(work.owners[b], part, message.head);
+    add_segment(work, block(b, work.owners), work.owners[b]);
+  }
+  if (work.index == kNobody) return;
+  work.parts.resize(work.owners.size());
+  for (uint32_t b = 0; b < work.owners.size(); ++b) {
+    if (b != work.index) send_block_window(work, b);
+  }
+  average_arrived(work);
+}
+
+void GroupMember::send_block_window(Work& work, uint32_t segment) {
+  Segment& s = work.segments[segment];
+  for (; s.sent < std::min(s.chunks, s.added + replica_group_.chunking().window); ++s.sent) {
+    const Block range = chunk_of(s, s.sent);
+    const GroupHead head = head_to(s.owner, work, segment, s.sent);
+    if (encoded(s.owner)) {
+      sender_.send(Kind::block, head, codec_->encode_block(s.owner, range, values_of(range)));
     } else {
-      work.parts[b] = Bytes::copy_of(std::as_bytes(values.subspan(part.from, part.count)));
-      --work.parts_left;
+      sender_.send(Kind::block, head, std::as_bytes(values_of(range)));
     }
   }
-  if (work.parts_left == 0 && !work.parts[work.index].empty()) average(work, message.head);
-  take_early(work);
 }
 
-void GroupMember::send_block(WorkerId to, const Block& of, const GroupHead& head) {
-  const auto values = replica_group_.values(self_).subspan(of.from, of.count);
-  if (!encoded(to)) return sender_.send(Kind::block, head_to(to, head), std::as_bytes(values));
-  sender_.send(Kind::block, head_to(to, head), codec_->encode_block(to, of, values));
+void GroupMember::on_block(Work& work, const GroupMessage& message) {
+  const GroupHead& head = message.head;
+  const Segment& own = work.segments[work.index];
+  const Block range = chunk_of(own, head.chunk);
+  std::deque<Bytes>& parts = work.parts[index_in(work.owners, head.from)];
+  const bool fits = head.from != self_ && head.chunk == own.added + parts.size() &&
+                    (encoded(head.from) || message.tail.size() == range.count * sizeof(float));
+  if (!fits) refuse("a block of a wrong size, or a repeated one");
+  parts.push_back(encoded(head.from) ? codec_->decode_block(head.from, range, message.tail.span())
+                                     : message.tail);
+  average_arrived(work);
 }
 
+void GroupMember::average_arrived(Work& work) {
+  Segment& own = work.segments[work.index];
+  // This worker's own entry is always empty.
+  const auto is_empty = [](const std::deque<Bytes>& parts) { return parts.empty(); };
+  while (own.added < own.chunks && std::ranges::count_if(work.parts, is_empty) == 1) {
+    average_next(work);
+    count_delta(work, own);
+  }
+}
+
+// Averages a chunk, in order of the participants. This worker's part is what its values are now.
+void GroupMember::average_next(Work& work) {
+  const Segment& segment = work.segments[work.index];
+  const std::span<float> own = values_of(chunk_of(segment, segment.added));
+  const size_t n = work.owners.size();
+  std::array<double, 512> sum;
+  chunk_mean_.resize(own.size());
+  for (size_t at = 0; at < own.size(); at += sum.size()) {
+    const size_t length = std::min(sum.size(), own.size() - at);
+    std::fill_n(sum.begin(), length, 0.0);
+    for (size_t p = 0; p < n; ++p) {
+      const float* part = p == work.index ? own.data() : floats_of(work.parts[p].front()).data();
+      for (size_t i = 0; i < length; ++i) sum[i] += part[at + i];
+    }
+    for (size_t i = 0; i < length; ++i)
+      chunk_mean_[at + i] = static_cast<float>(sum[i] / double(n));
+  }
+  send_deltas(work, chunk_mean_, own);
+  for (const WorkerId w : work.overwritten) {
+    sender_.send(Kind::block_delta, head_to(w, work, work.index, segment.added),
+                 std::as_bytes(std::span(chunk_mean_)));
+  }
+  if (plan_->groups.size() > 1 && replica_group_.options().group_trade_every > 0) {
+    work.mean.reserve(segment.range.count);
+    work.mean.insert(work.mean.end(), chunk_mean_.begin(), chunk_mean_.end());
+  }
+}
+
+// Sends each participant the delta from its part to the mean, and applies this worker's own. With a
+// codec, that is the one that makes the sum of all deltas zero.
+void GroupMember::send_deltas(Work& work, std::span<const float> mean, std::span<float> own) {
+  for (size_t p = 0; p < work.owners.size(); ++p) {
+    if (p == work.index) continue;
+    chunk_delta_.assign(mean.begin(), mean.end());
+    vec().subtract(chunk_delta_.data(), floats_of(work.parts[p].front()).data(), mean.size());
+    work.parts[p].pop_front();
+    const GroupHead head =
+        head_to(work.owners[p], work, work.index, work.segments[work.index].added);
+    if (encoded(head.to)) {
+      sender_.send(Kind::block_delta, head, codec_->pack(chunk_delta_));
+    } else {
+      sender_.send(Kind::block_delta, head, std::as_bytes(std::span(chunk_delta_)));
+    }
+    if (codec_) vec().subtract(own.data(), chunk_delta_.data(), own.size());
+  }
+  if (codec_) return;
+  // This is rounded like the deltas of the others.
+  for (size_t i = 0; i < own.size(); ++i) own[i] += mean[i] - own[i];
+}
+
+// Both groups list the segments in the order of the values, so they give them the same numbers.
 void GroupMember::begin_trade(Work& work, const GroupMessage& message) {
   Reader reader(message.tail);
   const auto tail = reader.get<TradeTail>();
   work.owners = reader.get_all<WorkerId>();
-  work.others = reader.get_all<WorkerId>();
-  const bool fits = reader.finished() && !work.owners.empty() && !work.others.empty() &&
-                    rising(work.owners) && rising(work.others) && tail.own_size > 0;
+  const auto others = reader.get_all<WorkerId>();
+  const bool fits = reader.finished() && !work.owners.empty() && !others.empty() &&
+                    rising(work.owners) && rising(others) && tail.own_size > 0 &&
+                    others.back().value < replica_group_.size();
   if (!fits) refuse("a trade without members");
-  announce(work);
   work.weight = double(tail.other_size) / (double(tail.other_size) + double(tail.own_size));
+  work.is_lower = group_ < plan_->group_of(others[0]);
   if (std::binary_search(work.owners.begin(), work.owners.end(), self_)) {
     work.index = index_in(work.owners, self_);
-    const Block own = block(work.index, work.owners);
     if (mean_.round != tail.round || mean_.owners != work.owners.size() ||
-        mean_.index != work.index) {
+        mean_.index != work.index || mean_.values.size() != block(work.index, work.owners).count) {
       refuse("a trade of a mean that this worker does not have");
     }
     work.mean = std::exchange(mean_, {}).values;
-    work.parts.resize(work.others.size());
-    for (uint32_t j = 0; j < work.others.size(); ++j) {
-      const Block shared = overlap(own, block(j, work.others));
-      if (shared.count == 0) continue;
-      ++work.parts_left;
-      const auto part = floats_of(work.mean).subspan(shared.from - own.from, shared.count);
-      sender_.send(Kind::block_mean, head_to(work.others[j], message.head), std::as_bytes(part));
-    }
   }
-  take_early(work);
-}
-
-void GroupMember::take_early(Work& work) {
-  for (const GroupMessage& message : std::exchange(work.early, {})) {
-    message.kind == Kind::block_delta ? on_delta(work, message) : on_part(work, message);
-  }
-}
-
-void GroupMember::on_part(Work& work, const GroupMessage& message) {
-  const bool trade = message.head.work == GroupWork::trade;
-  if (work.index == kNobody || message.kind != (trade ? Kind::block_mean : Kind::block)) {
-    refuse("a block that this worker does not own");
-  }
-  const auto& senders = trade ? work.others : work.owners;
-  const uint32_t i = index_in(senders, message.head.from);
-  Block wanted = block(work.index, work.owners);
-  if (trade) wanted = overlap(wanted, block(i, work.others));
-  const bool is_encoded = !trade && encoded(message.head.from);
-  const bool fits = wanted.count > 0 && work.parts[i].empty() &&
-                    (is_encoded || message.tail.size() == wanted.count * sizeof(float));
-  if (!fits) refuse("a block of a wrong size, or a repeated one");
-  work.parts[i] = is_encoded ? codec_->decode_block(message.head.from, wanted, message.tail.span())
-                             : message.tail;
-  if (--work.parts_left == 0)
-    trade ? send_trade_deltas(work, message.head) : average(work, message.head);
-}
-
-void GroupMember::on_delta(Work& work, const GroupMessage& message) {
-  const uint32_t i = index_in(work.owners, message.head.from);
-  const Block of = block(i, work.owners);
-  const bool trade = message.head.work == GroupWork::trade;
-  const bool is_encoded = trade ? codec_.has_value() : encoded(message.head.from);
-  const bool fits = of.count > 0 && work.deltas[i].empty() &&
-                    (is_encoded || message.tail.size() == of.count * sizeof(float));
-  if (!fits) refuse("a delta of a wrong size, or a repeated one");
-  if (!is_encoded) {
-    work.deltas[i] = message.tail;
-  } else if (trade) {
-    work.deltas[i] = trade_delta(work, i, message);
-  } else {
-    MutableBytes delta(of.count * sizeof(float));
-    codec_->unpack(message.tail.span(), {floats_in(delta.data()), of.count});
-    work.deltas[i] = std::move(delta).freeze();
-  }
-  if (--work.deltas_left == 0) sender_.send(Kind::done, head_to(controller(), message.head));
-}
-
-// Averages the block, in order of owners, and sends each the delta from its part to the mean.
-void GroupMember::average(Work& work, const GroupHead& head) {
-  const size_t n = work.owners.size(), count = block(work.index, work.owners).count;
-  constexpr size_t kStretch = 512;
-  std::array<double, kStretch> sum;
-  MutableBytes mean(count * sizeof(float));
-  for (size_t at = 0; at < count; at += kStretch) {
-    const size_t length = std::min(kStretch, count - at);
-    std::fill_n(sum.begin(), length, 0.0);
-    for (const Bytes& part : work.parts) {
-      const float* from = floats_of(part).data() + at;
-      for (size_t i = 0; i < length; ++i) sum[i] += from[i];
-    }
-    float* to = floats_in(mean.data()) + at;
-    for (size_t i = 0; i < length; ++i) to[i] = static_cast<float>(sum[i] / double(n));
-  }
-  work.mean = std::move(mean).freeze();
-  codec_ ? send_encoded_deltas(work, head) : send_deltas(work, head);
-  for (const WorkerId w : work.overwritten) {
-    sender_.send(Kind::block_delta, head_to(w, head), work.mean.span());
-  }
-  work.parts.clear();
-}
-
-void GroupMember::send_deltas(const Work& work, const GroupHead& head) {
-  const auto mean = floats_of(work.mean);
-  for (size_t to = 0; to < work.owners.size(); ++to) {
-    const float* sent = floats_of(work.parts[to]).data();
-    const auto fill = [&](std::byte* at) {
-      for (size_t i = 0; i < mean.size(); ++i) floats_in(at)[i] = mean[i] - sent[i];
-    };
-    sender_.send(Kind::block_delta, head_to(work.owners[to], head), mean.size_bytes(), fill);
-  }
-}
-
-// This worker's own delta makes the sum of all deltas zero.
-void GroupMember::send_encoded_deltas(const Work& work, const GroupHead& head) {
-  const auto mean = floats_of(work.mean);
-  std::vector<float> delta(mean.size()), own(mean.size());
-  for (size_t to = 0; to < work.owners.size(); ++to) {
-    if (to == work.index) continue;
-    std::copy(mean.begin(), mean.end(), delta.begin());
-    vec().subtract(delta.data(), floats_of(work.parts[to]).data(), delta.size());
-    const GroupHead to_it = head_to(work.owners[to], head);
-    if (encoded(work.owners[to])) {
-      sender_.send(Kind::block_delta, to_it, codec_->pack(delta));
-    } else {
-      sender_.send(Kind::block_delta, to_it, std::as_bytes(std::span<const float>(delta)));
-    }
-    vec().subtract(own.data(), delta.data(), own.size());
-  }
-  sender_.send(Kind::block_delta, head_to(self_, head), std::as_bytes(std::span<const float>(own)));
-}
-
-// Computes the delta that moves this group to the mean of both groups, and sends it to all members.
-void GroupMember::send_trade_deltas(Work& work, const GroupHead& head) {
-  if (codec_) return send_encoded_trade_deltas(work, head);
-  const Block own = block(work.index, work.owners);
-  MutableBytes change(work.mean.size());
-  float* to = floats_in(change.data());
-  const float* mine = floats_of(work.mean).data();
-  for (uint32_t j = 0; j < work.others.size(); ++j) {
-    const Block shared = overlap(own, block(j, work.others));
-    const float* theirs = floats_of(work.parts[j]).data();
-    for (size_t i = 0, at = shared.from - own.from; i < shared.count; ++i, ++at) {
-      to[at] = static_cast<float>(work.weight * (double{theirs[i]} - mine[at]));
-    }
-  }
-  const Bytes delta = std::move(change).freeze();
-  work.parts.clear();
-  for (const uint32_t w : plan_->groups[group_]) {
-    sender_.send(Kind::block_delta, head_to(WorkerId{w}, head), delta.span());
-  }
-}
-
-// Encodes, for each range that two owners share, the mean of the lower-numbered group minus that of
-// the other.
-void GroupMember::send_encoded_trade_deltas(Work& work, const GroupHead& head) {
-  const Block own = block(work.index, work.owners);
-  const bool low = group_ < plan_->group_of(work.others[0]);
-  const float* mine = floats_of(work.mean).data();
-  std::vector<float> difference;
-  Writer tail;
-  for (uint32_t j = 0; j < work.others.size(); ++j) {
-    const Block shared = overlap(own, block(j, work.others));
-    if (shared.count == 0) continue;
-    const float* here = mine + (shared.from - own.from);
-    const float* there = floats_of(work.parts[j]).data();
-    difference.assign(low ? here : there, (low ? here : there) + shared.count);
-    vec().subtract(difference.data(), low ? there : here, shared.count);
-    Random draws = codec_->draws_of(mix(head.group, head.id), shared.from);
-    const auto stretch = codec_->pack(difference, draws);
-    tail.put_all(std::span<const std::byte>(stretch));
-  }
-  work.parts.clear();
-  const Bytes delta = std::move(tail).take();
-  for (const uint32_t w : plan_->groups[group_]) {
-    sender_.send(Kind::block_delta, head_to(WorkerId{w}, head), delta.span());
-  }
-}
-
-Bytes GroupMember::trade_delta(const Work& work, uint32_t owner,
-                               const GroupMessage& message) const {
-  const Block of = block(owner, work.owners);
-  const bool low = group_ < plan_->group_of(work.others[0]);
-  const auto share = static_cast<float>(low ? -work.weight : work.weight);
-  MutableBytes delta(of.count * sizeof(float));
-  Reader reader(message.tail);
-  for (uint32_t j = 0; j < work.others.size(); ++j) {
-    const Block shared = overlap(of, block(j, work.others));
-    if (shared.count == 0) continue;
-    float* const to = floats_in(delta.data()) + (shared.from - of.from);
-    codec_->unpack(reader.get_all<std::byte>(), {to, shared.count});
-    for (size_t i = 0; i < shared.count; ++i) to[i] *= share;
-  }
-  if (!reader.finished()) refuse("a delta of a trade with extra bytes");
-  return std::move(delta).freeze();
-}
-
-void GroupMember::end(Work work, const GroupMessage& message, Outbox& out) {
-  const auto values = replica_group_.values(self_);
-  const bool overwritten = message.head.work == GroupWork::round && work.index == kNobody;
   for (uint32_t b = 0; b < work.owners.size(); ++b) {
-    const Block of = block(b, work.owners);
-    const float* delta = floats_of(work.deltas[b]).data();
-    if (of.count == 0) continue;
-    (overwritten ? vec().copy : vec().add)(&values[of.from], delta, of.count);
+    for (uint32_t j = 0; j < others.size(); ++j) {
+      const Block shared = overlap(block(b, work.owners), block(j, others));
+      if (shared.count == 0) continue;
+      add_segment(work, shared, work.owners[b], others[j]);
+      if (b != work.index) continue;
+      work.segments.back().taken.resize(plan_->groups[group_].size());
+      send_mean_window(work, static_cast<uint32_t>(work.segments.size() - 1));
+    }
   }
-  replica_group_.others_changed(self_);
-  sender_.send(Kind::ended, head_to(controller(), message.head));
-  if (message.head.work == GroupWork::trade || overwritten) return;
-  Reader reader(message.tail);
-  if (reader.get<uint32_t>() > 0) {
-    mean_ = {message.head.id, work.index, work.owners.size(), std::move(work.mean)};
+}
+
+void GroupMember::send_mean_window(Work& work, uint32_t segment) {
+  Segment& s = work.segments[segment];
+  const uint32_t allowed = std::ranges::min(s.taken) + replica_group_.chunking().window;
+  for (; s.sent < std::min(s.chunks, allowed); ++s.sent) {
+    sender_.send(Kind::block_mean, head_to(s.other, work, segment, s.sent),
+                 std::as_bytes(mean_of(work, chunk_of(s, s.sent))));
   }
-  if (work.sequence == last_report_.sequence && replica_group_.waits(self_))
-    replica_group_.release(self_, out);
+}
+
+// Sends all members the delta that moves this group to the mean of both groups. With a codec it
+// sends the mean of the lower-numbered group minus that of the other, which both groups encode
+// alike.
+void GroupMember::on_block_mean(Work& work, const GroupMessage& message) {
+  const GroupHead& head = message.head;
+  Segment& segment = work.segments[head.segment];
+  const Block range = chunk_of(segment, head.chunk);
+  const bool fits = head.from == segment.other && head.chunk == segment.received &&
+                    message.tail.size() == range.count * sizeof(float);
+  if (!fits) refuse("a block of a wrong size, or a repeated one");
+  ++segment.received;
+  const std::span<const float> mine = mean_of(work, range), theirs = floats_of(message.tail);
+  chunk_delta_.resize(range.count);
+  std::span<const std::byte> delta = std::as_bytes(std::span(chunk_delta_));
+  GroupCodec::Message packed;
+  if (codec_) {
+    std::ranges::copy(work.is_lower ? mine : theirs, chunk_delta_.begin());
+    vec().subtract(chunk_delta_.data(), (work.is_lower ? theirs : mine).data(), range.count);
+    Random draws = codec_->draws_of(mix(head.group, head.id), range.from);
+    packed = codec_->pack(chunk_delta_, draws);
+    delta = packed;
+  } else {
+    for (size_t i = 0; i < range.count; ++i) {
+      chunk_delta_[i] = static_cast<float>(work.weight * (double{theirs[i]} - mine[i]));
+    }
+  }
+  for (const uint32_t w : plan_->groups[group_]) {
+    sender_.send(Kind::block_delta, head_to(WorkerId{w}, work, head.segment, head.chunk), delta);
+  }
+}
+
+void GroupMember::on_taken(Work& work, const GroupMessage& message) {
+  const GroupHead& head = message.head;
+  Segment& segment = work.segments[head.segment];
+  const std::vector<uint32_t>& members = plan_->groups[group_];
+  const auto member =
+      static_cast<size_t>(std::ranges::find(members, head.from.value) - members.begin());
+  if (member == members.size() || head.chunk != segment.taken[member] || !message.tail.empty()) {
+    refuse("an answer to a delta that was not sent");
+  }
+  ++segment.taken[member];
+  send_mean_window(work, head.segment);
 }
 
 }  // namespace hemiola

@@ -2,12 +2,21 @@
 // This is the scheme `groups` (groups.h), in which each worker trains its own copy of the model.
 //
 // The model's values are cut into *blocks*, and each participant owns one. A member sends the
-// blocks of its values to their owners, averages the block that it owns, and collects the *deltas*
-// (corrections towards the mean) that the owners return. It adds them to its values when the
-// controller, the worker that coordinates the group, commits the exchange. A *plan* is an
-// assignment of workers to groups.
+// blocks of its values to their owners, averages the block that it owns, and adds the *deltas*
+// (corrections towards the mean) that the owners return. The *controller* is the worker that
+// coordinates the group, and a *plan* is an assignment of workers to groups.
+//
+// Everything travels in chunks, so that no buffer grows with the model. A *segment* is a range of
+// values whose chunks follow each other: a block in a round, and in a trade the overlap of a block
+// of each group. A member adds the delta of a chunk as soon as it arrives, which is possible
+// because deltas add up to zero in whatever order they are applied.
+//
+// - In a round, a member sends an owner one window of chunks, and another chunk for each delta.
+// - In a trade, an owner sends the other group one window of its mean, and another chunk whenever
+//   all members of its own group have answered a delta with `chunk_taken`.
 #pragma once
 
+#include <deque>
 #include <map>
 #include <memory>
 #include <optional>
@@ -53,25 +62,37 @@ class GroupMember {
   // Whether it is a round or a trade, the group that began it, and that group's number for it.
   using WorkKey = std::tuple<GroupWork, uint32_t, uint32_t>;
 
-  // A round or a trade in progress. A *part* is what another worker has sent of the block that this
-  // worker owns. Parts and deltas are indexed by sender. The owner of an empty block receives and
-  // sends nothing.
+  struct Segment {
+    Block range;
+    WorkerId owner;  // in this group
+    WorkerId other;  // in a trade: its owner in the other group
+    uint32_t chunks = 0;
+    uint32_t sent = 0;   // chunks of this worker's values, or in a trade of its mean
+    uint32_t added = 0;  // chunks whose delta this worker has added
+    // Only for the owner in a trade: the chunks that the other group has sent, and by member of
+    // this group, those that it has taken.
+    uint32_t received = 0;
+    std::vector<uint32_t> taken;
+  };
+
+  // A round or a trade in progress.
   struct Work {
+    GroupHead head;  // of the controller's announcement
     bool announced = false;
     std::vector<GroupMessage> early;  // came before the controller announced the work
     std::vector<WorkerId> owners;     // of the blocks, in this group
     uint32_t index = kNobody;         // of this worker among them
-    std::vector<Bytes> parts;         // of this worker's block, indexed like `owners` or `others`
-    size_t parts_left = 0;
-    std::vector<Bytes> deltas;
-    size_t deltas_left = 0;
-    Bytes mean;  // of this worker's block
+    std::vector<Segment> segments;    // in a round, one for each owner; some may be empty
+    size_t deltas_left = 0;           // chunks
+    std::vector<float> mean;          // of this worker's block; only if it may be traded
     // Only in a round:
-    uint32_t sequence = 0;              // of this worker's report when the round began
+    uint32_t sequence = 0;  // of this worker's report when the round began
+    // By participant: its chunks of this worker's block that have not been averaged yet.
+    std::vector<std::deque<Bytes>> parts;
     std::vector<WorkerId> overwritten;  // only for a test's deliberate defect
     // Only in a trade:
-    std::vector<WorkerId> others;  // the owners of the blocks in the other group
-    double weight = 0;             // of the other group
+    double weight = 0;      // of the other group
+    bool is_lower = false;  // this group has the lower number
   };
 
   // This worker's block of the mean of the last round, which is kept for a trade.
@@ -79,34 +100,45 @@ class GroupMember {
     uint32_t round = 0;
     uint32_t index = 0;
     size_t owners = 0;
-    Bytes values;
+    std::vector<float> values;
   };
 
   Block block(size_t index, const std::vector<WorkerId>& owners) const {
     return block_of(replica_group_.values(), index, owners.size());
   }
-  // A copy of the header `of`, addressed from this worker to `to`.
-  GroupHead head_to(WorkerId to, const GroupHead& of) const;
-  void send_report();
-  // Records that the controller has announced the work, and prepares to collect its deltas.
-  void announce(Work& work);
-  void begin_round(Work& work, const GroupMessage& message);
-  void begin_trade(Work& work, const GroupMessage& message);
-  // Handles the messages in Work::early.
-  void take_early(Work& work);
-  void on_part(Work& work, const GroupMessage& message);
-  void on_delta(Work& work, const GroupMessage& message);
+  Block chunk_of(const Segment& segment, uint32_t chunk) const;
+  std::span<float> values_of(const Block& range) const {
+    return replica_group_.values(self_).subspan(range.from, range.count);
+  }
+  // This worker's mean for a range within its block.
+  std::span<const float> mean_of(const Work& work, const Block& range) const;
+  // The header of a message of this worker about the work.
+  GroupHead head_to(WorkerId to, const Work& work, uint32_t segment = 0, uint32_t chunk = 0) const;
   // Whether messages from and to worker `peer` are encoded.
   bool encoded(WorkerId peer) const { return codec_ && !replica_group_.here(peer); }
-  void send_block(WorkerId to, const Block& of, const GroupHead& head);
-  Bytes trade_delta(const Work& work, uint32_t owner, const GroupMessage& message) const;
-  void average(Work& work, const GroupHead& head);
-  void send_deltas(const Work& work, const GroupHead& head);
-  void send_encoded_deltas(const Work& work, const GroupHead& head);
-  void send_trade_deltas(Work& work, const GroupHead& head);
-  void send_encoded_trade_deltas(Work& work, const GroupHead& head);
-  // The controller has committed the work: adds the deltas to this worker's values.
+  void send_report();
+
+  void add_segment(Work& work, const Block& range, WorkerId owner, WorkerId other = {}) const;
+  // Handles a message of another member, or of an owner in another group.
+  void on_chunk(Work& work, const GroupMessage& message);
+  void on_delta(Work& work, const GroupMessage& message);
+  // Records that the segment's next delta has been added to the values.
+  void count_delta(Work& work, Segment& segment);
+  // The controller has closed the work.
   void end(Work work, const GroupMessage& message, Outbox& out);
+
+  void begin_round(Work& work, const GroupMessage& message);
+  void send_block_window(Work& work, uint32_t segment);
+  void on_block(Work& work, const GroupMessage& message);
+  // Averages the chunks of this worker's block that have arrived from all participants.
+  void average_arrived(Work& work);
+  void average_next(Work& work);
+  void send_deltas(Work& work, std::span<const float> mean, std::span<float> own);
+
+  void begin_trade(Work& work, const GroupMessage& message);
+  void send_mean_window(Work& work, uint32_t segment);
+  void on_block_mean(Work& work, const GroupMessage& message);
+  void on_taken(Work& work, const GroupMessage& message);
 
   ReplicaGroup& replica_group_;
   GroupSender& sender_;
@@ -120,6 +152,7 @@ class GroupMember {
   uint32_t drained_ = 0;
   std::map<WorkKey, Work> works_;
   Mean mean_;
+  std::vector<float> chunk_mean_, chunk_delta_;  // scratch space
 };
 
 }  // namespace hemiola

@@ -28,16 +28,17 @@ enum class GroupWork : uint32_t {
 //   member_ready  to the controller: a ReadyTail
 //   begin_round   to members: a round begins; a Participant for each member in it
 //   trade         to members: a TradeTail, then the owners of blocks in this and the other group
-//   done          to the controller: the member has all deltas
-//   close         to members: apply the deltas
-//   ended         to the controller: the member has applied them
+//   done          to the controller: the member has added all deltas
+//   close         to members: all have done so
+//   ended         to the controller: the member has seen `close`
 //   drained       to an idle member: nothing is in flight; `id` is its sequence number
 //   regrouped     to members: the number of the new plan and the workers of all its groups
 //
-// Between members:
+// Between members, each about one chunk of a segment (member.h):
 //   block         to the owner of a block: the sender's values
 //   block_delta   from the owner: the delta
 //   block_mean    between owners in two groups: their means where their blocks overlap
+//   chunk_taken   to the owner, in a trade: the member has added the delta
 //
 // Between the controllers of two groups:
 //   propose, accept      the size of the group and the owners of the blocks of its mean
@@ -52,8 +53,9 @@ struct GroupHead {
   WorkerId to;
   uint32_t plan = 0;
   GroupWork work{};
-  uint32_t group = 0;  // the one that began the work
-  uint32_t id = 0;     // the number of the round or trade, counted by that group
+  uint32_t group = 0;               // the one that began the work
+  uint32_t id = 0;                  // the number of the round or trade, counted by that group
+  uint32_t segment = 0, chunk = 0;  // only in messages between members
 };
 
 // A member has finished a step or, if `idle` is not 0, all its work in this pass over the data.

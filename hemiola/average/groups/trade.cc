@@ -119,8 +119,8 @@ void GroupController::run_trade() {
   }
 }
 
-// Commits in two phases, so that both groups apply their deltas or neither does. The responding
-// group reports that its members have theirs, and the proposing group then commits for both.
+// The responding group reports that its members have added their deltas, and the proposing group
+// then closes the trade for both.
 void GroupController::try_close_trade() {
   if (trade_->left > 0) return;
   const bool mine = trade_->by == group_;

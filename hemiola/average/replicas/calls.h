@@ -48,6 +48,7 @@ struct MeanCall : AverageCall {
   MeanCall() : AverageCall(AverageOp::mean) {}
   // In, for borrowed replicas: whether those of all workers are equal already, so that they need
   // not be sent, and whether this worker's counts. That of a worker that has just joined does not.
+  // Only the first mean after a change of the set of nodes may leave a worker out.
   bool are_equal = false;
   bool has_model = true;
 

@@ -91,7 +91,7 @@ struct PeerHead {
   WorkerId from;
   WorkerId to;
   uint32_t round = 0;
-  uint32_t extra = 0;  // a second number, for the kinds of message that need one
+  uint32_t extra = 0;  // the chunk in a message with values; some others need a second number too
 };
 using PeerMessage = WorkerMessage<PeerHead>;
 

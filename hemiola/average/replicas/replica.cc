@@ -94,25 +94,34 @@ void Replica::collect_changes(float times) {
   });
 }
 
-void Replica::update_rows(float scale, float own) {
+void Replica::update_rows() {
   if (own_values_.size() == 0) return;
   const VecKernels& kernels = vec();
-  const bool floating = base_.size() > 0;
   for_each_run([&](float* row, size_t at, size_t n) {
-    const float* value = &values_[at];
-    if (scale == 1 && own == 0) {
-      kernels.copy(row, value, n);
-    } else {
-      const float* base = base_.data() + at;
-      for (size_t i = 0; i < n; ++i) row[i] = scale * value[i] + own * base[i];
-    }
-    if (floating) kernels.copy(base_.data() + at, row, n);
+    kernels.copy(row, &values_[at], n);
+    if (base_.size() > 0) kernels.copy(base_.data() + at, row, n);
   });
 }
 
-void Replica::rescale_values(float scale, float own) {
-  if (scale == 1 && own == 0) return;
-  for (size_t i = 0; i < values_.size(); ++i) values_[i] = scale * values_[i] + own * base_[i];
+void Replica::update_rows(const Chunking& chunking, std::span<const Blend> blends) {
+  write_blend(chunking, blends, base_.data());
+  const VecKernels& kernels = vec();
+  for_each_run([&](float* row, size_t at, size_t n) { kernels.copy(row, base_.data() + at, n); });
+}
+
+void Replica::rescale_values(const Chunking& chunking, std::span<const Blend> blends) {
+  write_blend(chunking, blends, values_.data());
+}
+
+void Replica::write_blend(const Chunking& chunking, std::span<const Blend> blends, float* to) {
+  HEMIOLA_CHECK(base_.size() > 0 && blends.size() == chunking.count(values_.size()));
+  const float *values = values_.data(), *base = base_.data();
+  for (size_t chunk = 0; chunk < blends.size(); ++chunk) {
+    const auto [scale, own] = blends[chunk];
+    const size_t end = std::min((chunk + 1) * chunking.values, values_.size());
+    for (size_t i = chunk * chunking.values; i < end; ++i)
+      to[i] = scale * values[i] + own * base[i];
+  }
 }
 
 uint64_t fingerprint_of(std::span<const float> values) { return hash_bytes(std::as_bytes(values)); }

@@ -90,6 +90,11 @@ struct BorrowedMemory {
 
 class Replica {
  public:
+  // Under push-sum, the model is scale * values() + own * (the model of the last update_rows()).
+  struct Blend {
+    float scale = 1, own = 0;
+  };
+
   // `floating` means that exchanges may change values() while the worker computes. The worker's
   // changes are then added to the values instead of replacing them.
   Replica(const ReplicaLayout& layout, bool floating);
@@ -103,19 +108,24 @@ class Replica {
   // Sets values() to the rows, and forgets what exchanges have added to them.
   void start_from_rows();
   bool has_started() const { return has_started_; }
+  // Declares that values() are of no use until the next start_from_rows().
+  void forget_values() { has_started_ = false; }
 
   // Transfers the worker's changes since the last update_rows() to values(), multiplied by `times`.
   // REQUIRES: floating, or times == 1.
   void collect_changes(float times = 1);
-  // Sets the worker's model to scale * values() + own * (the model of the last update_rows()).
-  // REQUIRES: floating, or the default arguments.
-  void update_rows(float scale = 1, float own = 0);
-  // Sets values() to that same model. It does not touch the rows. REQUIRES: as above.
-  void rescale_values(float scale, float own);
+  // Sets the worker's model to values().
+  void update_rows();
+  // Sets it to a blend, of which there is one for each chunk. REQUIRES: floating.
+  void update_rows(const Chunking& chunking, std::span<const Blend> blends);
+  // Sets values() to that same model. It does not touch the rows. REQUIRES: floating.
+  void rescale_values(const Chunking& chunking, std::span<const Blend> blends);
 
  private:
   // `contiguous` are the rows if they have the layout of the values, and otherwise nullptr.
   void allocate_values(size_t count, float* contiguous, bool floating);
+  // `to` is values() or the base.
+  void write_blend(const Chunking& chunking, std::span<const Blend> blends, float* to);
   // As ReplicaLayout::for_each_run(), for the rows of this replica.
   template <class F>
   void for_each_run(F&& f) const;

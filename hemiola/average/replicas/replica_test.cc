@@ -74,12 +74,12 @@ TEST(Replica, A_step_may_count_for_more_and_a_model_be_a_share_of_the_values) {
   replica.rows()[0] += 1;
   replica.collect_changes(3);
   EXPECT_EQ(replica.values()[0], 3.0f);
-  replica.update_rows(0.5f);
+  replica.update_rows(Chunking{}, std::vector{Replica::Blend{0.5f, 0}});
   EXPECT_EQ(replica.rows()[0], 1.5f);
   replica.rows()[0] += 1;
   replica.collect_changes();
   EXPECT_EQ(replica.values()[0], 4.0f);
-  replica.update_rows(1, 0.5f);
+  replica.update_rows(Chunking{}, std::vector{Replica::Blend{1, 0.5f}});
   EXPECT_EQ(replica.rows()[0], 4.75f) << "the worker had continued from 1.5";
 }
 
@@ -110,7 +110,7 @@ TEST(Replica, One_bit_anywhere_changes_the_fingerprint) {
 }
 
 TEST(ReplicaSet, A_model_without_numbers_is_refused) {
-  EXPECT_THROW(ReplicaSet({}, Place{}, {}), Error);
+  EXPECT_THROW(ReplicaSet(std::vector<TableSpec>{}, Place{}, {}), Error);
 }
 
 }  // namespace

@@ -26,7 +26,7 @@ TEST(AverageRule, Schemes_of_tables_are_none_of_these) {
 
 TEST(AverageRule, What_cannot_be_is_refused_with_what_would_be_right) {
   for (const char* text :
-       {"outer", "local()", "local(0)", "local(x)", "local(3", "outer(1,2)", "groups",
+       {"outer", "local()", "local(0)", "local(x)", "local(3", "outer(1,2)", "groups()",
         "groups(3,4)", "groups(4,1)", "groups(4,0)", "allreduce(2)", "backup_workers(tree)",
         "local", "merge(2)", "consensus()", "pushsum(-1)", "gossip(99999999999)"}) {
     try {

@@ -23,29 +23,32 @@ ReplicaGroup::ReplicaGroup(ReplicaSet& replicas) : replicas_(replicas) {
   states_.resize(local_.size());
 }
 
-void ReplicaGroup::release(WorkerId worker, Outbox& out, double mass) {
+void ReplicaGroup::release(WorkerId worker, Outbox& out, std::span<const double> masses) {
   State& s = state(worker);
   HEMIOLA_CHECK(s.step);
   StepCall& call = *std::exchange(s.step, nullptr);
-  if (s.is_collected) update_rows(worker, mass);
+  if (s.is_collected) update_rows(worker, masses);
   s.changes = 0;
   out.complete(call);
 }
 
-std::pair<float, float> ReplicaGroup::factors_for(double mass) const {
+std::vector<Replica::Blend> ReplicaGroup::blends_for(std::span<const double> masses) const {
   const bool bare = options().sabotage == AverageSabotage::bare_quotient;
-  const double whole = bare ? mass : std::max(mass, 1.0);
-  return {static_cast<float>(1 / whole), static_cast<float>((whole - mass) / whole)};
+  std::vector<Replica::Blend> blends;
+  for (const double mass : masses) {
+    const double whole = bare ? mass : std::max(mass, 1.0);
+    blends.push_back({static_cast<float>(1 / whole), static_cast<float>((whole - mass) / whole)});
+  }
+  return blends;
 }
 
-void ReplicaGroup::update_rows(WorkerId worker, double mass) {
-  const auto [scale, own] = factors_for(mass);
-  replicas_.of(worker).update_rows(scale, own);
+void ReplicaGroup::update_rows(WorkerId worker, std::span<const double> masses) {
+  if (masses.empty()) return replicas_.of(worker).update_rows();
+  replicas_.of(worker).update_rows(chunking(), blends_for(masses));
 }
 
-void ReplicaGroup::fold_in_mass(WorkerId worker, double mass) {
-  const auto [scale, own] = factors_for(mass);
-  replicas_.of(worker).rescale_values(scale, own);
+void ReplicaGroup::fold_in_masses(WorkerId worker, std::span<const double> masses) {
+  if (!masses.empty()) replicas_.of(worker).rescale_values(chunking(), blends_for(masses));
 }
 
 void require_codec_fits(const AverageRule& rule, const CodecRule& codec) {

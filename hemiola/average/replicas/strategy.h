@@ -46,6 +46,7 @@ class ReplicaGroup {
   const std::vector<WorkerId>& local() const { return local_; }
   size_t values() const { return replicas_.values(); }  // floats in a replica
   const Chunking& chunking() const { return options().chunking; }
+  uint32_t chunks() const { return chunking().count(values()); }  // in a replica
   const ReplicaLayout& layout() const { return replicas_.layout(); }
   // This node's buffer for the mean of all replicas.
   float* mean() const { return replicas_.mean(); }
@@ -61,6 +62,9 @@ class ReplicaGroup {
 
   // The following functions require a worker of this node.
   std::span<float> values(WorkerId worker) { return replicas_.of(worker).values(); }
+  std::span<float> values(WorkerId worker, uint32_t chunk) {
+    return chunking().chunk_of(values(worker), chunk);
+  }
   Replica& replica(WorkerId worker) { return replicas_.of(worker); }
   // Whether the worker is blocked between stepped() and release().
   bool waits(WorkerId worker) const { return state(worker).step != nullptr; }
@@ -78,11 +82,11 @@ class ReplicaGroup {
   // that step ends.
   void others_changed(WorkerId worker) { ++state(worker).changes; }
 
-  // Lets the worker start its next step from the model values() / mass. Only push-sum has a mass (a
-  // weight that travels with the values) other than 1; see update_rows(). If the step's changes
-  // were not collected (Strategy::needs_values()), the worker continues with what it has trained.
+  // Lets the worker start its next step from its values. Only push-sum passes `masses`; see
+  // Strategy::masses() and update_rows(). If the step's changes were not collected
+  // (Strategy::needs_values()), the worker continues with what it has trained.
   // REQUIRES: waits(worker).
-  void release(WorkerId worker, Outbox& out, double mass = 1);
+  void release(WorkerId worker, Outbox& out, std::span<const double> masses = {});
 
  private:
   friend class AverageStateMachine;
@@ -106,11 +110,11 @@ class ReplicaGroup {
 
   // Sets the worker's model to values() / mass. If the mass is below 1, the missing share is taken
   // from the worker's previous model instead, because the division would amplify its steps.
-  void update_rows(WorkerId worker, double mass);
+  void update_rows(WorkerId worker, std::span<const double> masses);
   // Sets the values to that model instead, so that their mass is 1.
-  void fold_in_mass(WorkerId worker, double mass);
+  void fold_in_masses(WorkerId worker, std::span<const double> masses);
   // The factors of the values and of the previous model in that model.
-  std::pair<float, float> factors_for(double mass) const;
+  std::vector<Replica::Blend> blends_for(std::span<const double> masses) const;
 
   ReplicaSet& replicas_;
   std::vector<WorkerId> local_;
@@ -147,8 +151,9 @@ class Strategy {
   // Whether this node has also completed the exchanges that others began. Called when all workers
   // of the job are idle and have completed their own exchanges.
   virtual bool all_exchanges_complete() const { return true; }
-  // The worker's model is its values divided by this (push-sum's mass).
-  virtual double mass(WorkerId) const { return 1; }
+  // Under push-sum, each chunk of the worker's model is that of its values divided by a *mass*. The
+  // masses of a chunk add up to the number of workers when nothing is in flight. Empty: all are 1.
+  virtual std::span<const double> masses(WorkerId) const { return {}; }
   // The factor by which the step that has just ended is multiplied.
   // REQUIRES: mixes_during_steps() is true for the scheme.
   virtual float step_weight(WorkerId) const { return 1; }

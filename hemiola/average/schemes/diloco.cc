@@ -14,6 +14,9 @@ namespace {
 // How many steps of the fastest worker a round waits for a contribution. A result that is five
 // steps late costs less than 1 % of the loss, and one that is a whole round late 5 % or more.
 constexpr double kGraceSteps = 5;
+// The wait is computed as a share of the last round, which may itself have waited. With a share of
+// 1, every round would wait longer than the one before for a worker that has stalled.
+constexpr double kLargestGraceShare = 0.75;
 
 ChunkHead head_of_chunk(const Bytes& message) { return Reader(message).get<ChunkHead>(); }
 
@@ -74,10 +77,7 @@ void Diloco::open_round(Instant now, Outbox& out) {
   is_open_ = true;
   has_mean_.assign(chunks_, false);
   missing_means_ = chunks_;
-  for (Member& m : members_) {
-    m.steps = 0;
-    m.has_contributed = false;
-  }
+  for (Member& m : members_) m.has_contributed = false;
   if (begun_rounds_ == round_) {
     ++begun_rounds_;
     const Bytes body = std::move(Writer().put(round_)).take();
@@ -85,7 +85,8 @@ void Diloco::open_round(Instant now, Outbox& out) {
       if (node != replica_group_.place().self) out.send(node, Kind::begin_round, body);
     }
   }
-  const double share = std::min(1.0, kGraceSteps / replica_group_.options().rule.every);
+  const double share =
+      std::min(kLargestGraceShare, kGraceSteps / replica_group_.options().rule.every);
   const Duration grace = seconds(share * (now - *last_opened_).seconds());
   last_opened_ = now;
   out.wake_at(StateMachineId::average, now + grace, round_ + 1);
@@ -106,6 +107,7 @@ void Diloco::on_timer(uint64_t tag, Instant, Outbox& out) {
 
 void Diloco::contribute(Member& m, double weight, Outbox& out) {
   m.has_contributed = true;
+  m.steps = 0;
   m.parts.resize(chunks_);
   for (uint32_t chunk = 0; chunk < chunks_; ++chunk) {
     const std::span<const float> shared = chunk_of(shared_, chunk);

@@ -26,8 +26,8 @@
 // Invariants:
 // - After the same rounds, the shared model and the momentum have the same bits on all nodes.
 // - The momentum is applied once in a round, however many workers contribute.
-// - A worker loses progress only if one of its steps lasts for more than a whole round. It then
-//   continues from the shared model.
+// - A worker loses progress only if one of its steps lasts from the arrival of a round's result
+//   until the next round goes ahead without it. It then continues from the shared model.
 #pragma once
 
 #include <map>
@@ -62,7 +62,7 @@ class Diloco final : public Strategy {
   // A worker of this node.
   struct Member {
     WorkerId id;
-    uint64_t steps = 0;            // since the last round opened
+    uint64_t steps = 0;            // since its last contribution
     uint64_t examples = 0;         // in its change
     bool has_contributed = false;  // to the open round
     // By chunk: the message with its last contribution, until it has applied that chunk's mean.

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "hemiola/average/graphs/topology.h"
+#include "hemiola/kernels/vec.h"
 
 namespace hemiola {
 namespace {
@@ -27,15 +28,27 @@ Gossip::Gossip(ReplicaGroup& replica_group) : Strategy(replica_group), links_(re
   }
 }
 
+bool Gossip::needs_values(WorkerId worker) const {
+  const Member& m = member(worker);
+  return m.due <= 1 && !m.exchange && !m.partners.empty();
+}
+
 void Gossip::stepped(WorkerId worker, Instant, Outbox& out) {
   Member& m = member(worker);
   staleness_.add(static_cast<int32_t>(std::exchange(m.mixes, 0)));
   replica_group_.release(worker, out);
+  const bool proposes = needs_values(worker);
   if (m.due > 0) --m.due;
-  if (m.due > 0 || m.asked || m.partners.empty()) return;
+  if (!proposes) return;
   m.due = replica_group_.options().rule.every;
-  m.asked = draw_partner(m);
-  m.sent = send_values(Kind::propose, worker, *m.asked, out);
+  m.partner = draw_partner(m);
+  m.awaits_answer = true;
+  m.exchange = std::make_unique<ChunkExchange>(replica_group_, links_, worker);
+  m.exchange->begin(m.partner, 0.5f, Kind::propose, out);
+}
+
+bool Gossip::all_exchanges_complete() const {
+  return std::ranges::none_of(members_, [](const Member& m) { return m.exchange != nullptr; });
 }
 
 WorkerId Gossip::draw_partner(Member& m) {
@@ -45,13 +58,6 @@ WorkerId Gossip::draw_partner(Member& m) {
   return m.partners[i];
 }
 
-// Returns the values as they were sent.
-Bytes Gossip::send_values(Kind kind, WorkerId from, WorkerId to, Outbox& out) {
-  const Bytes body = links_.message({from, to});
-  out.send(replica_group_.node_of(to), kind, body);
-  return body.slice(sizeof(PeerHead), body.size() - sizeof(PeerHead));
-}
-
 void Gossip::on_message(const Envelope& envelope, Instant, Outbox& out) {
   const PeerMessage message = PeerMessage::of(envelope, replica_group_.place());
   const auto& [kind, head, tail] = message;
@@ -59,63 +65,75 @@ void Gossip::on_message(const Envelope& envelope, Instant, Outbox& out) {
   if (!std::binary_search(m.partners.begin(), m.partners.end(), head.from)) {
     refuse("an exchange between workers without an edge");
   }
-  const bool answers = m.asked == head.from;
-  if (kind == Kind::busy && answers && tail.empty()) return on_busy(m);
-  if (kind == Kind::accept && !answers && sabotage() == AverageSabotage::answers_twice) {
-    if (tail.size() == m.sent.size()) add_half(message, m.sent);
-    return;
+  const bool is_of_partner = m.exchange && m.partner == head.from;
+  const bool answers = is_of_partner && m.awaits_answer;
+  if (answers && kind == Kind::busy && tail.empty()) return on_busy(m);
+  if (answers && (kind == Kind::accept || kind == Kind::propose)) return on_answer(message, out);
+  if (kind == Kind::propose && head.extra == 0) return on_proposal(message, out);
+  if (kind == Kind::accept && sabotage() == AverageSabotage::answers_twice) {
+    return vec().add(replica_group_.values(head.to).data(), m.last_change.data(),
+                     m.last_change.size());
   }
-  if (kind != Kind::propose && !(kind == Kind::accept && answers)) {
+  if (kind != Kind::mix || !is_of_partner || answers) {
     refuse("neither a question of gossip nor its answer");
   }
-  if (LinkCopies* copies = links_.hold(head.to, head.from, tail)) copies->take();
-  answers ? on_answer(message, out) : on_proposal(message, out);
+  m.exchange->receive(message);
+  advance(head.to, out);
 }
 
 void Gossip::on_proposal(const PeerMessage& proposal, Outbox& out) {
   const WorkerId worker = proposal.head.to, proposer = proposal.head.from;
   Member& m = member(worker);
-  if (!m.asked) {
-    const Bytes mine = send_values(Kind::accept, worker, proposer, out);
-    if (sabotage() != AverageSabotage::pull_only) add_half(proposal, mine);
+  if (!m.exchange) {
+    auto exchange = std::make_unique<ChunkExchange>(replica_group_, links_, worker);
+    exchange->receive(proposal);
+    exchange->begin(proposer, sabotage() == AverageSabotage::pull_only ? 0 : 0.5f, Kind::accept,
+                    out);
+    m.exchange = std::move(exchange);
+    m.partner = proposer;
+    advance(worker, out);
   } else if (sabotage() == AverageSabotage::hold_and_wait) {
     m.held.push_back(proposal);
   } else {
+    const ReceivedChunk declined = links_.read(worker, proposer, 0, proposal.tail);
+    if (LinkCopies* copies = links_.of(worker, proposer)) copies->take(declined);
     out.send(replica_group_.node_of(proposer), Kind::busy,
              with_floats(PeerHead{worker, proposer}, {}));
   }
 }
 
 void Gossip::on_answer(const PeerMessage& answer, Outbox& out) {
-  Member& m = member(answer.head.to);
-  add_half(answer, m.sent);
+  const WorkerId worker = answer.head.to;
+  Member& m = member(worker);
+  m.exchange->receive(answer);
   count_reason(answer.kind == Kind::accept ? "the partner was free" : "two asked each other");
   m.busy_in_a_row = 0;
-  m.asked.reset();
-  if (sabotage() != AverageSabotage::answers_twice) m.sent = {};
+  m.awaits_answer = false;
+  const std::span<const float> first = replica_group_.values(worker, 0);
+  if (sabotage() == AverageSabotage::answers_twice)
+    m.last_change.assign(first.begin(), first.end());
+  advance(worker, out);
+  for (size_t i = 0; i < m.last_change.size(); ++i) m.last_change[i] = first[i] - m.last_change[i];
+}
+
+void Gossip::advance(WorkerId worker, Outbox& out) {
+  Member& m = member(worker);
+  if (!m.exchange->mix(out)) return;
+  m.exchange.reset();
+  ++m.mixes;
+  replica_group_.others_changed(worker);
   for (const PeerMessage& proposal : std::exchange(m.held, {})) on_proposal(proposal, out);
 }
 
 // Backs off exponentially, because fewer proposals lead to more exchanges when most workers are
 // busy.
 void Gossip::on_busy(Member& m) {
-  m.was_busy = std::exchange(m.asked, std::nullopt);
-  m.sent = {};
+  m.was_busy = m.partner;
+  m.awaits_answer = false;
+  m.exchange.reset();
   m.due =
       1 + static_cast<uint32_t>(m.draws.below(1u << std::min(m.busy_in_a_row++, kMaxDoublings)));
   count_reason("the partner was busy: another is asked");
-}
-
-void Gossip::add_half(const PeerMessage& theirs, const Bytes& mine) {
-  const WorkerId worker = theirs.head.to;
-  const std::span<float> values = replica_group_.values(worker);
-  const LinkCopies* copies = links_.of(worker, theirs.head.from);
-  const auto a = copies ? copies->theirs() : floats_of(theirs.tail);
-  const auto b = copies ? copies->mine() : floats_of(mine);
-  const float weight = 0.5f * (copies ? copies->agreement() : 1);
-  for (size_t i = 0; i < values.size(); ++i) values[i] += weight * (a[i] - b[i]);
-  ++member(worker).mixes;
-  replica_group_.others_changed(worker);
 }
 
 }  // namespace hemiola

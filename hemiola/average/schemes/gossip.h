@@ -6,31 +6,33 @@
 // Parallel Stochastic Gradient Descent (ICML 2018), and for H > 1 Nadiradze et al., SwarmSGD
 // (NeurIPS 2021). The messages are:
 //
-//   propose   the proposer's values
-//   accept    the partner's values from before the exchange
+//   propose   the first chunk of the proposer's values
+//   accept    the first chunk of the partner's values
 //   busy      the partner declines, and the proposer tries another worker later
+//   mix       each further chunk, in both directions (chunk_exchange.h)
 //
-// Each side adds half the difference between the two vectors that were sent. Steps made in the
+// Each side adds half the difference between the two chunks that were sent. Steps made in the
 // meantime are therefore kept, and the sum of both replicas does not change.
 //
-// A worker that is itself waiting for an answer replies `busy` instead of making the proposer wait,
-// so there is no deadlock on any graph. If two workers propose to each other at the same time, each
-// treats the other's proposal as the answer. This is safe because messages are ordered: had the
-// partner answered first, the answer would have arrived before its proposal.
+// A worker is *engaged* while it waits for an answer or for further chunks. It then proposes
+// nothing, and replies `busy` instead of making a proposer wait, so there is no deadlock on any
+// graph. If two workers propose to each other at the same time, each treats the other's proposal as
+// the answer. This is safe because messages are ordered: had the partner answered first, the answer
+// would have arrived before its proposal.
 //
 // With a codec (lossy compression), both ends of a link between nodes keep the same approximate
 // copy of the sender's values, and a message holds only the difference from that copy
-// (link_copies.h). A proposal updates that copy even if it is declined. Both workers mix the copies
-// as they were after the proposal and its answer, because a worker sends its partner nothing else
-// until it has both.
+// (link_copies.h). A proposal updates that copy even if it is declined. Both workers mix the same
+// copies, because a worker sends its partner a chunk again only after it has mixed it.
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <vector>
 
 #include "hemiola/average/replicas/messages.h"
 #include "hemiola/average/replicas/strategy.h"
-#include "hemiola/average/schemes/link_copies.h"
+#include "hemiola/average/schemes/chunk_exchange.h"
 #include "hemiola/core/random.h"
 #include "hemiola/core/stats.h"
 
@@ -40,13 +42,16 @@ class Gossip final : public Strategy {
  public:
   explicit Gossip(ReplicaGroup& replica_group);
 
+  // Only a step after which the worker proposes. It answers with the values that it has.
+  bool needs_values(WorkerId worker) const override;
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
   // A worker that has no work left in this pass over the data proposes nothing more, but still
   // answers.
   void became_idle(WorkerId, Instant, Outbox&) override {}
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
-  // True unless the worker waits for the answer to a proposal.
-  bool exchanges_complete(WorkerId worker) const override { return !member(worker).asked; }
+  bool exchanges_complete(WorkerId worker) const override { return !member(worker).exchange; }
+  // A proposer is finished when it has sent its last chunks, which its partner may still lack.
+  bool all_exchanges_complete() const override;
   std::string waits_for(WorkerId) const override { return "nobody"; }
   // How many exchanges change a worker's values during one step if all are equally fast. In H steps
   // a worker proposes one exchange and, on average, accepts one.
@@ -62,11 +67,14 @@ class Gossip final : public Strategy {
     Random draws{0};
     uint32_t due = 0;  // steps until the next proposal
     uint32_t busy_in_a_row = 0;
-    std::optional<WorkerId> asked;     // the partner whose answer is awaited
-    Bytes sent;                        // the values in that proposal
-    std::optional<WorkerId> was_busy;  // the partner that last declined
-    uint32_t mixes = 0;                // exchanges since the worker began its current step
-    std::vector<PeerMessage> held;     // unanswered proposals; used only with sabotage()
+    std::unique_ptr<ChunkExchange> exchange;  // null unless the worker is engaged
+    WorkerId partner;                         // in that exchange
+    bool awaits_answer = false;               // it has proposed that exchange
+    std::optional<WorkerId> was_busy;         // the partner that last declined
+    uint32_t mixes = 0;                       // exchanges since the worker began its current step
+    // These are used only with sabotage(): unanswered proposals, and what the last answer added.
+    std::vector<PeerMessage> held;
+    std::vector<float> last_change;
   };
 
   Member& member(WorkerId worker) {
@@ -79,13 +87,11 @@ class Gossip final : public Strategy {
   AverageSabotage sabotage() const { return replica_group_.options().sabotage; }
 
   WorkerId draw_partner(Member& m);
-  // Returns the values as they were sent.
-  Bytes send_values(Kind kind, WorkerId from, WorkerId to, Outbox& out);
   void on_proposal(const PeerMessage& proposal, Outbox& out);
   void on_answer(const PeerMessage& answer, Outbox& out);
   void on_busy(Member& m);
-  // Adds (theirs - mine) / 2 to the values of the worker that has received `theirs`.
-  void add_half(const PeerMessage& theirs, const Bytes& mine);
+  // Mixes the chunks that have arrived, and ends the exchange after the last.
+  void advance(WorkerId worker, Outbox& out);
 
   ReplicaGroupLinks links_;      // builds the messages, and keeps the copies for a codec
   std::vector<Member> members_;  // of the local workers

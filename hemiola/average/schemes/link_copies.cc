@@ -42,61 +42,67 @@ std::unique_ptr<LinkBasis> link_basis(ReplicaGroup& replica_group) {
   if (rule == CodecRule::Kind::none || replica_group.place().nodes == 1) return nullptr;
   auto basis = std::make_unique<LinkBasis>();
   basis->codec = make_codec(rule);
-  const auto start = replica_group.common_start();
-  basis->start.assign(start.begin(), start.end());
+  basis->start = replica_group.common_start();
+  basis->chunking = replica_group.chunking();
   basis->seed = replica_group.options().seed;
   return basis;
 }
 
 LinkCopies::LinkCopies(LinkBasis& basis, WorkerId own, WorkerId peer)
-    : basis_(&basis), random_(mix(mix(basis.seed, kCodecDraws), own.value, peer.value)) {}
+    : basis_(&basis),
+      chunks_(basis.chunking.count(basis.start.size())),
+      random_(mix(mix(basis.seed, kCodecDraws), own.value, peer.value)) {}
 
-size_t LinkCopies::bytes_for_message() const {
-  return sizeof(LinkHead) + basis_->codec->bytes_for(basis_->start.size());
+size_t LinkCopies::bytes_for_message(uint32_t chunk) const {
+  return sizeof(LinkHead) + basis_->codec->bytes_for(start_of(chunk).size());
 }
 
-void LinkCopies::encode(std::span<const float> values, Writer& out) {
+void LinkCopies::encode(uint32_t chunk, std::span<const float> values, Writer& out) {
+  const std::span<const float> start = start_of(chunk);
   const size_t n = values.size();
-  HEMIOLA_CHECK(n == basis_->start.size());
-  if (mine_.empty()) mine_ = basis_->start;
+  HEMIOLA_CHECK(n == start.size());
+  Chunk& copies = chunks_[chunk];
+  if (copies.mine.empty()) copies.mine.assign(start.begin(), start.end());
   std::vector<float>& change = basis_->change;
   std::vector<float>& decoded = basis_->decoded;
   change.resize(n);
   decoded.resize(n);
-  for (size_t i = 0; i < n; ++i) change[i] = values[i] - mine_[i];
+  for (size_t i = 0; i < n; ++i) change[i] = values[i] - copies.mine[i];
 
   LinkHead head;
   const size_t head_at = out.size(), most = basis_->codec->bytes_for(n);
   out.put(head);
   const std::span<std::byte> room(out.skip(most), most);
-  const size_t used = basis_->codec->encode(change, memory_, random_, room);
+  const size_t used = basis_->codec->encode(change, copies.memory, random_, room);
   HEMIOLA_CHECK(basis_->codec->decode(room.first(used), decoded).empty());
   out.rewind(head_at + sizeof head + used);
 
   head = fit_of(change, decoded);
-  my_share_ = head.share;
+  copies.my_share = head.share;
   out.patch(head_at, head);
-  add_scaled(mine_, decoded, head.scale);
+  add_scaled(copies.mine, decoded, head.scale);
 }
 
-Refusal LinkCopies::hold(std::span<const std::byte> message) {
+ReceivedChunk LinkCopies::decode(uint32_t chunk, std::span<const std::byte> message) const {
   Reader reader(message);
   const auto head = reader.get<LinkHead>();
-  if (!reader.ok()) return "a message of a link without a head";
+  if (!reader.ok()) refuse("a message of a link without a head");
   const bool fits = std::isfinite(head.scale) && head.share >= 0 && head.share <= 1;
-  if (!fits) return "a message of a link with an invalid scale or share";
-  Held held{std::vector<float>(basis_->start.size()), head.scale, head.share};
-  const Refusal refusal = basis_->codec->decode(message.subspan(sizeof head), held.decoded);
-  if (refusal.empty()) held_.push_back(std::move(held));
-  return refusal;
+  if (!fits) refuse("a message of a link with an invalid scale or share");
+  const size_t n = start_of(chunk).size();
+  MutableBytes decoded(n * sizeof(float));
+  const Refusal refusal = basis_->codec->decode(message.subspan(sizeof head),
+                                                {reinterpret_cast<float*>(decoded.data()), n});
+  if (!refusal.empty()) refuse("invalid values: " + std::string(refusal));
+  return {chunk, std::move(decoded).freeze(), head.scale, head.share};
 }
 
-void LinkCopies::take() {
-  HEMIOLA_CHECK(!held_.empty());
-  if (theirs_.empty()) theirs_ = basis_->start;
-  add_scaled(theirs_, held_[0].decoded, held_[0].scale);
-  their_share_ = held_[0].share;
-  held_.erase(held_.begin());
+void LinkCopies::take(const ReceivedChunk& received) {
+  const std::span<const float> start = start_of(received.chunk);
+  Chunk& copies = chunks_[received.chunk];
+  if (copies.theirs.empty()) copies.theirs.assign(start.begin(), start.end());
+  add_scaled(copies.theirs, floats_of(received.floats), received.scale);
+  copies.their_share = received.share;
 }
 
 LinkCopies* ReplicaGroupLinks::of(WorkerId own, WorkerId peer) {
@@ -105,20 +111,23 @@ LinkCopies* ReplicaGroupLinks::of(WorkerId own, WorkerId peer) {
 }
 
 Bytes ReplicaGroupLinks::message(const PeerHead& head) {
+  const uint32_t chunk = head.extra;
+  const std::span<const float> values = replica_group_.values(head.from, chunk);
   LinkCopies* copies = of(head.from, head.to);
-  if (!copies) return with_floats(head, replica_group_.values(head.from));
-  Writer body(sizeof head + copies->bytes_for_message());
-  copies->encode(replica_group_.values(head.from), body.put(head));
+  if (!copies) return with_floats(head, values);
+  Writer body(sizeof head + copies->bytes_for_message(chunk));
+  copies->encode(chunk, values, body.put(head));
   return std::move(body).take();
 }
 
-LinkCopies* ReplicaGroupLinks::hold(WorkerId own, WorkerId peer, const Bytes& tail) {
-  LinkCopies* copies = of(own, peer);
-  if (!copies && tail.size() != replica_group_.values() * sizeof(float))
+ReceivedChunk ReplicaGroupLinks::read(WorkerId own, WorkerId peer, uint32_t chunk,
+                                      const Bytes& tail) {
+  if (chunk >= replica_group_.chunks()) refuse("a chunk that the model does not have");
+  if (const LinkCopies* copies = of(own, peer)) return copies->decode(chunk, tail.span());
+  if (tail.size() != replica_group_.values(own, chunk).size_bytes()) {
     refuse("values of another size");
-  const Refusal refusal = copies ? copies->hold(tail.span()) : Refusal();
-  if (!refusal.empty()) refuse("invalid values: " + std::string(refusal));
-  return copies;
+  }
+  return {chunk, tail};
 }
 
 }  // namespace hemiola

@@ -10,7 +10,8 @@
 // Algorithms with Compressed Communication (ICML 2019; CHOCO), and Richtarik, Sokolov, Fatkhullin:
 // EF21 (NeurIPS 2021).
 //
-// Two numbers are measured for each message and sent with it, so there is nothing to tune:
+// Each chunk of the model (Chunking) is a vector of its own in this respect. Two numbers are
+// measured for each message and sent with it, so there is nothing to tune:
 //
 // - A difference d that decodes to q is applied as (d.q / q.q) q. This moves the copy towards the
 //   values under every codec, biased or not.
@@ -36,59 +37,69 @@ namespace hemiola {
 // The codec and the buffers that all links of a node share. Used only by the event loop.
 struct LinkBasis {
   std::unique_ptr<const Codec> codec;
-  std::vector<float> start;  // the initial public copy, equal for all workers
+  std::span<const float> start;  // the initial public copy: ReplicaSet::common_start()
+  Chunking chunking;
   uint64_t seed = 1;
 
-  std::vector<float> change, decoded;  // of the message that is being encoded
+  std::vector<float> change, decoded;  // of the chunk that is being encoded
 };
 
 // A ReplicaGroup gives access to the job's workers and to this node's replicas. Returns nullptr if
 // the job uses no codec. REQUIRES: training has not begun.
 std::unique_ptr<LinkBasis> link_basis(ReplicaGroup& replica_group);
 
-// One end of the link between two workers. Takes no memory before the first message.
+// A valid chunk from a peer. With a codec, `floats` are the decoded difference, and the last two
+// fields are the numbers that are described at the top. Otherwise they are the peer's values.
+struct ReceivedChunk {
+  uint32_t chunk = 0;
+  Bytes floats;
+  float scale = 1, share = 1;
+};
+
+// One end of the link between two workers. The copies of a chunk take no memory before its first
+// message.
 class LinkCopies {
  public:
   // `basis` outlives this.
   LinkCopies(LinkBasis& basis, WorkerId own, WorkerId peer);
 
-  // Appends the next message for the peer to `out`, and applies it to this end's public copy.
-  void encode(std::span<const float> values, Writer& out);
+  // Appends the next message about a chunk to `out`, and applies it to this end's public copy.
+  // `values` are those of the chunk.
+  void encode(uint32_t chunk, std::span<const float> values, Writer& out);
 
-  // Validates and decodes a message from the peer, and queues it for take(). Returns why the
-  // message is invalid, or an empty string.
-  [[nodiscard]] Refusal hold(std::span<const std::byte> message);
-  // Adds the oldest held message to theirs(). REQUIRES: there is one.
-  void take();
+  // Decodes a message from the peer. Throws std::runtime_error if it is invalid.
+  ReceivedChunk decode(uint32_t chunk, std::span<const std::byte> message) const;
+  // Adds it to theirs(). REQUIRES: the messages about a chunk are taken in order.
+  void take(const ReceivedChunk& received);
 
-  size_t bytes_for_message() const;  // at most
+  size_t bytes_for_message(uint32_t chunk) const;  // at most
 
   // The public copies after the last encode() and the last take(). Empty before the first call.
-  std::span<const float> mine() const { return mine_; }
-  std::span<const float> theirs() const { return theirs_; }
+  std::span<const float> mine(uint32_t chunk) const { return chunks_[chunk].mine; }
+  std::span<const float> theirs(uint32_t chunk) const { return chunks_[chunk].theirs; }
   // From 0 to 1: the share of the difference that the last encode() sent.
-  float share_sent() const { return my_share_; }
+  float share_sent(uint32_t chunk) const { return chunks_[chunk].my_share; }
   // The weight of a mix, from 0 to 1. It is equal at both ends once they have applied the same
   // messages.
-  float agreement() const {
-    const float share = std::min(my_share_, their_share_);
+  float agreement(uint32_t chunk) const {
+    const float share = std::min(chunks_[chunk].my_share, chunks_[chunk].their_share);
     return share * share;
   }
 
  private:
-  // A decoded message that waits for take(), with the two numbers that are described at the top.
-  struct Held {
-    std::vector<float> decoded;
-    float scale = 1, share = 1;
+  struct Chunk {
+    std::vector<float> mine, theirs;
+    CodecMemory memory;  // what the encoder remembers from one message to the next
+    float my_share = 1, their_share = 1;
   };
 
+  std::span<const float> start_of(uint32_t chunk) const {
+    return basis_->chunking.chunk_of(basis_->start, chunk);
+  }
+
   LinkBasis* basis_;
-  std::vector<float> mine_, theirs_;
-  // What the encoder remembers from one message to the next.
-  CodecMemory memory_;
+  std::vector<Chunk> chunks_;
   Random random_;
-  float my_share_ = 1, their_share_ = 1;
-  std::vector<Held> held_;  // oldest first
 };
 
 // The links from the workers of a node to all others. Values are encoded only between different
@@ -99,11 +110,11 @@ class ReplicaGroupLinks {
       : replica_group_(replica_group), basis_(link_basis(replica_group)) {}
 
   LinkCopies* of(WorkerId own, WorkerId peer);  // nullptr: values travel as floats
-  // Builds a message of `head` and the values of worker `head.from`.
+  // Builds a message of `head` and the chunk `head.extra` of the values of worker `head.from`.
   Bytes message(const PeerHead& head);
-  // Takes `tail`, the payload of a message from `peer`, and rejects it unless it is a valid vector
-  // of values. Returns of(own, peer), in which the values are now queued if they were encoded.
-  LinkCopies* hold(WorkerId own, WorkerId peer, const Bytes& tail);
+  // Reads `tail`, the payload of a message from `peer`. Throws std::runtime_error unless it is a
+  // valid message about this chunk.
+  ReceivedChunk read(WorkerId own, WorkerId peer, uint32_t chunk, const Bytes& tail);
 
  private:
   ReplicaGroup& replica_group_;

@@ -16,15 +16,22 @@ using test::normal_vector;
 // Worker 3 sends to worker 5.
 struct Pair {
   explicit Pair(const char* codec, size_t n = 900)
-      : at3{make_codec(codec), std::vector<float>(n, 0.5f), 7, {}, {}},
-        at5{make_codec(codec), std::vector<float>(n, 0.5f), 7, {}, {}} {}
+      : start(n, 0.5f), at3{make_codec(codec), start, {}, 7, {}, {}}, at5{make_codec(codec),
+                                                                          start,
+                                                                          {},
+                                                                          7,
+                                                                          {},
+                                                                          {}} {}
 
   Bytes message(std::span<const float> values) {
     Writer out;
-    sender.encode(values, out);
+    sender.encode(0, values, out);
     return std::move(out).take();
   }
 
+  void deliver(const Bytes& sent) { receiver.take(receiver.decode(0, sent.span())); }
+
+  std::vector<float> start;
   LinkBasis at3, at5;
   LinkCopies sender{at3, WorkerId{3}, WorkerId{5}}, receiver{at5, WorkerId{5}, WorkerId{3}};
 };
@@ -40,10 +47,9 @@ TEST(LinkCopies, Both_ends_have_the_same_bits_and_come_to_what_is_sent) {
     const double first = before;
     for (int i = 0; i < 60; ++i) {
       const Bytes message = pair.message(x);
-      ASSERT_EQ(pair.receiver.hold(message.span()), "");
-      pair.receiver.take();
-      ASSERT_EQ(copy_of(pair.receiver.theirs()), copy_of(pair.sender.mine())) << codec;
-      const double after = test::squared_distance(x, pair.sender.mine());
+      pair.deliver(message);
+      ASSERT_EQ(copy_of(pair.receiver.theirs(0)), copy_of(pair.sender.mine(0))) << codec;
+      const double after = test::squared_distance(x, pair.sender.mine(0));
       EXPECT_LE(after, before * (1 + 1e-6) + 1e-9) << codec << " message " << i;
       before = after;
     }
@@ -58,14 +64,13 @@ TEST(LinkCopies, The_agreement_is_what_came_over_on_the_worse_way) {
     const auto x = normal_vector(900, 1);
     const double before = test::squared_distance(x, std::vector<float>(900, 0.5f));
     const Bytes message = pair.message(x);
-    const double missing = test::squared_distance(x, pair.sender.mine()) / before;
-    EXPECT_NEAR(std::sqrt(pair.sender.agreement()), 1 - missing, 1e-5) << codec;
-    ASSERT_EQ(pair.receiver.hold(message.span()), "");
-    pair.receiver.take();
-    EXPECT_EQ(pair.receiver.agreement(), pair.sender.agreement());
+    const double missing = test::squared_distance(x, pair.sender.mine(0)) / before;
+    EXPECT_NEAR(std::sqrt(pair.sender.agreement(0)), 1 - missing, 1e-5) << codec;
+    pair.deliver(message);
+    EXPECT_EQ(pair.receiver.agreement(0), pair.sender.agreement(0));
     Writer out;
-    pair.receiver.encode(std::vector<float>(900, 0.5f), out);  // nothing new
-    EXPECT_EQ(pair.receiver.agreement(), pair.sender.agreement());
+    pair.receiver.encode(0, std::vector<float>(900, 0.5f), out);  // nothing new
+    EXPECT_EQ(pair.receiver.agreement(0), pair.sender.agreement(0));
   }
 }
 
@@ -75,14 +80,27 @@ TEST(LinkCopies, Held_messages_count_in_order_when_they_are_taken) {
   std::vector<std::vector<float>> copies;
   for (int i = 0; i < 4; ++i) {
     messages.push_back(pair.message(normal_vector(900, i)));
-    copies.push_back(copy_of(pair.sender.mine()));
+    copies.push_back(copy_of(pair.sender.mine(0)));
   }
-  for (const Bytes& message : messages) EXPECT_EQ(pair.receiver.hold(message.span()), "");
-  EXPECT_TRUE(pair.receiver.theirs().empty());
-  for (const auto& copy : copies) {
-    pair.receiver.take();
-    EXPECT_EQ(copy_of(pair.receiver.theirs()), copy);
+  std::vector<ReceivedChunk> held;
+  for (const Bytes& message : messages) held.push_back(pair.receiver.decode(0, message.span()));
+  EXPECT_TRUE(pair.receiver.theirs(0).empty());
+  for (size_t i = 0; i < held.size(); ++i) {
+    pair.receiver.take(held[i]);
+    EXPECT_EQ(copy_of(pair.receiver.theirs(0)), copies[i]);
   }
+}
+
+TEST(LinkCopies, Each_chunk_has_its_own_copies_and_its_own_agreement) {
+  const std::vector<float> start(900, 0.5f);
+  LinkBasis basis{make_codec("topk(0.1)"), start, {.values = 400}, 7, {}, {}};
+  LinkCopies copies(basis, WorkerId{3}, WorkerId{5});
+  Writer out;
+  copies.encode(2, normal_vector(100, 1), out);
+  EXPECT_EQ(copies.mine(2).size(), 100u);
+  EXPECT_LT(copies.agreement(2), 1);
+  EXPECT_TRUE(copies.mine(0).empty());
+  EXPECT_EQ(copies.agreement(0), 1);
 }
 
 TEST(LinkCopies, What_cannot_be_is_refused_and_changes_nothing) {
@@ -91,17 +109,18 @@ TEST(LinkCopies, What_cannot_be_is_refused_and_changes_nothing) {
     const auto x = normal_vector(900, 3);
     const Bytes message = pair.message(x);
     for (size_t size = 0; size < message.size(); size += 1 + size / 8) {
-      EXPECT_NE(pair.receiver.hold(message.span().first(size)), "") << codec << " " << size;
+      EXPECT_THROW(pair.receiver.decode(0, message.span().first(size)), std::runtime_error)
+          << codec << " " << size;
     }
     for (const float bad : {std::numeric_limits<float>::quiet_NaN(), -1.0f, 1.5f}) {
       MutableBytes spoilt(message.size());
       std::memcpy(spoilt.data(), message.data(), message.size());
       std::memcpy(spoilt.data() + 4, &bad, sizeof bad);
-      EXPECT_NE(pair.receiver.hold(spoilt.span()), "") << codec << " " << bad;
+      EXPECT_THROW(pair.receiver.decode(0, spoilt.span()), std::runtime_error)
+          << codec << " " << bad;
     }
-    EXPECT_EQ(pair.receiver.hold(message.span()), "");
-    pair.receiver.take();
-    EXPECT_EQ(copy_of(pair.receiver.theirs()), copy_of(pair.sender.mine()));
+    pair.deliver(message);
+    EXPECT_EQ(copy_of(pair.receiver.theirs(0)), copy_of(pair.sender.mine(0)));
   }
 }
 
@@ -111,9 +130,8 @@ TEST(LinkCopies, What_is_not_finite_is_seen_at_the_other_end) {
     auto x = normal_vector(900, 3);
     x[17] = std::numeric_limits<float>::quiet_NaN();
     const Bytes message = pair.message(x);
-    ASSERT_EQ(pair.receiver.hold(message.span()), "");
-    pair.receiver.take();
-    EXPECT_FALSE(std::isfinite(pair.receiver.theirs()[17])) << codec;
+    pair.deliver(message);
+    EXPECT_FALSE(std::isfinite(pair.receiver.theirs(0)[17])) << codec;
   }
 }
 

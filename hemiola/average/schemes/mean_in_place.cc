@@ -42,21 +42,21 @@ bool MeanInPlace::begin(std::vector<Part> parts, bool are_equal, Outbox& out) {
 
 void MeanInPlace::begin_values(Outbox& out) {
   if (parts_.size() > 1) sum_.assign(replicas_.values(), 0);
-  double total_weight = 0;
-  for (const auto& [replica, weight] : parts_) {
-    if (weight == 0) continue;
+  double models = 0;
+  for (const auto& [replica, has_model] : parts_) {
+    if (!has_model) continue;
     require_finite(replica->values());
     if (!sum_.empty()) vec().add(sum_.data(), replica->values().data(), sum_.size());
-    total_weight += weight;
+    ++models;
   }
-  of_values_.begin(sum_.empty() ? parts_[0].replica->values() : sum_, total_weight, out);
+  of_values_.begin(sum_.empty() ? parts_[0].replica->values() : sum_, models, out);
 }
 
 void MeanInPlace::begin_statistics(Outbox& out) {
   std::ranges::fill(statistics_, 0.0f);
   double models = 0;
-  for (const auto& [replica, weight] : parts_) {
-    if (weight == 0) continue;
+  for (const auto& [replica, has_model] : parts_) {
+    if (!has_model) continue;
     float* sum = statistics_.data();
     for (const std::span<float> array : replica->statistics()) {
       vec().add(sum, array.data(), array.size());
@@ -70,9 +70,14 @@ void MeanInPlace::begin_statistics(Outbox& out) {
 
 void MeanInPlace::begin_momentum(Outbox& out) {
   std::vector<float>& momentum = replicas_.momentum();
-  const double weight = momentum.empty() ? 0 : 1;
+  had_momentum_ = !momentum.empty();
   momentum.resize(replicas_.values());
-  of_momentum_.begin(momentum, weight, out);
+  of_momentum_.begin(momentum, had_momentum_ ? 1 : 0, out);
+}
+
+// The zeros of a new node must not count as momentum in the next attempt.
+void MeanInPlace::abandon() {
+  if (of_momentum_.busy() && !had_momentum_) replicas_.momentum().clear();
 }
 
 bool MeanInPlace::on_message(uint32_t lane, const Envelope& message, Outbox& out) {

@@ -23,7 +23,7 @@ class MeanInPlace {
   // What one worker of this node brings to the mean. It is blocked until the mean is complete.
   struct Part {
     Replica* replica = nullptr;
-    double weight = 1;  // its values are `weight` times its model; 0: it has no model
+    bool has_model = true;  // otherwise it only receives the mean
   };
 
   // `replicas` must outlive this object.
@@ -37,6 +37,8 @@ class MeanInPlace {
   // all workers of the job are equal already.
   bool begin(std::vector<Part> parts, bool are_equal, Outbox& out);
   bool on_message(uint32_t lane, const Envelope& message, Outbox& out);
+  // The set of nodes changes, so a mean that has begun will not be completed.
+  void abandon();
 
  private:
   void begin_values(Outbox& out);
@@ -46,6 +48,7 @@ class MeanInPlace {
 
   ReplicaSet& replicas_;
   bool momentum_is_due_;
+  bool had_momentum_ = false;  // when the mean of the momentum began
   Reduction of_values_, of_statistics_, of_momentum_;
 
   std::vector<Part> parts_;  // empty between two means

@@ -15,9 +15,9 @@
 namespace hemiola {
 namespace {
 
-constexpr size_t kChunk = 32 << 10, kSlice = 2 << 10;  // floats
-constexpr uint32_t kAhead = 2;                         // chunks in flight to each node
-constexpr size_t kHalf = 2;                            // bytes of a bf16
+constexpr size_t kSlice = 2 << 10;   // floats
+constexpr uint32_t kAhead = 2;       // chunks in flight to each node
+constexpr size_t kHalf = 2;          // bytes of a bf16
 constexpr double kMinWeight = 1e-6;  // if no node has done anything, all count alike
 
 const CodecKernels& halves() { return kernels_for<CodecKernels>(); }
@@ -37,7 +37,9 @@ Merging::Merging(ReplicaGroup& replica_group)
   }
   lists_.push_back(list_of(0));
   last_ = lists_.back();
-  if (replica_group.values() * replica_group.place().nodes <= kChunk) last_.chunks = 1;
+  if (replica_group.values() * replica_group.place().nodes <= replica_group.chunking().values) {
+    last_.chunks = 1;
+  }
   plan_round();
 }
 
@@ -57,7 +59,8 @@ Merging::List Merging::list_of(float times) const {
   }
   // Every node gets a chunk, even an empty one, because that is how it learns that a round began.
   const uint32_t nodes = replica_group_.place().nodes;
-  list.chunks = static_cast<uint32_t>(floats / kChunk / nodes + 1) * nodes;
+  list.chunks =
+      static_cast<uint32_t>(floats / replica_group_.chunking().values / nodes + 1) * nodes;
   return list;
 }
 

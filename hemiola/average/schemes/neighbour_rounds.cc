@@ -10,11 +10,6 @@
 #include "hemiola/core/check.h"
 
 namespace hemiola {
-namespace {
-
-constexpr size_t kMixBlock = 2 << 10;  // floats; a block stays in the L1 cache while it is mixed
-
-}  // namespace
 
 Graph mixing_graph(const ReplicaGroup& replica_group) {
   const std::string& name = replica_group.options().topology;
@@ -35,15 +30,18 @@ NeighbourRounds::NeighbourRounds(ReplicaGroup& replica_group)
       graph_(mixing_graph(replica_group)),
       tree_(spanning_tree(graph_)),
       links_(replica_group) {
+  members_ = std::vector<Member>(replica_group.local().size());
   for (const WorkerId w : replica_group.local()) {
-    Member& m = members_.emplace_back();
+    Member& m = member(w);
     m.id = w;
-    for (const uint32_t other : graph_.neighbours[w.value])
-      m.neighbours.push_back({WorkerId{other}});
+    const MixRow row = metropolis_row(graph_, w.value);
+    for (size_t i = 0; i < row.of.size(); ++i) {
+      m.neighbours.push_back(
+          {WorkerId{graph_.neighbours[w.value][i]}, static_cast<float>(row.of[i])});
+    }
     m.ends = std::make_unique<EndedRounds>(tree_, w.value);
     if (backup_) m.rule = std::make_unique<TreeRule>(graph_, tree_, w.value);
   }
-  change_.resize(std::min(kMixBlock, replica_group.values()));
 }
 
 void NeighbourRounds::stepped(WorkerId worker, Instant, Outbox& out) {
@@ -60,6 +58,10 @@ void NeighbourRounds::became_idle(WorkerId worker, Instant, Outbox& out) {
 bool NeighbourRounds::exchanges_complete(WorkerId worker) const {
   const Member& m = member(worker);
   return m.ends->all(m.wanted);
+}
+
+bool NeighbourRounds::all_exchanges_complete() const {
+  return std::ranges::none_of(members_, &Member::ready);
 }
 
 float NeighbourRounds::step_weight(WorkerId worker) const {
@@ -87,7 +89,7 @@ void NeighbourRounds::on_message(const Envelope& message, Instant, Outbox& out) 
       const auto from = std::find_if(m.neighbours.begin(), m.neighbours.end(),
                                      [&](const Neighbour& n) { return n.id == head.from; });
       fits = from != m.neighbours.end() && is_valid(m, *from, message.kind, head.round);
-      if (fits) record_message(m, *from, message.kind, head.round, taken.tail, out);
+      if (fits) record_message(m, *from, taken, out);
     }
   }
   if (!fits) refuse("a message of a wrong round or edge");
@@ -99,7 +101,7 @@ bool NeighbourRounds::is_valid(const Member& m, const Neighbour& from, Kind kind
   if (round > m.round + furthest()) return false;
   const auto at = from.rounds.find(round);
   const PeerRound known = at == from.rounds.end() ? PeerRound{} : at->second;
-  if (kind == Kind::mix && (round < m.round || !known.mix.empty())) return false;
+  if (kind == Kind::mix && round < m.round) return false;
   if (!backup_) return kind == Kind::mix;
   switch (kind) {
     case Kind::close:
@@ -117,9 +119,11 @@ bool NeighbourRounds::is_valid(const Member& m, const Neighbour& from, Kind kind
 
 // A message about a round that we have skipped can be ignored: our own `skip` is on its way and
 // tells the sender all it needs.
-void NeighbourRounds::record_message(Member& m, Neighbour& from, Kind kind, uint32_t round,
-                                     const Bytes& tail, Outbox& out) {
-  if (kind == Kind::mix) links_.hold(m.id, from.id, tail);
+void NeighbourRounds::record_message(Member& m, Neighbour& from, const PeerMessage& message,
+                                     Outbox& out) {
+  const Kind kind = message.kind;
+  const uint32_t round = message.head.round;
+  if (kind == Kind::mix) exchange_of(m, round).receive(message);
   if (backup_ && kind != Kind::done) raise_closed(m, round + 1, from.id, out);
   if (kind == Kind::close || round < m.round) return;
   PeerRound& received = from.rounds[round];
@@ -128,7 +132,10 @@ void NeighbourRounds::record_message(Member& m, Neighbour& from, Kind kind, uint
   } else {
     received.done = true;
   }
-  if (kind == Kind::mix) received.mix = tail;
+}
+
+ChunkExchange& NeighbourRounds::exchange_of(Member& m, uint32_t round) {
+  return m.exchanges.try_emplace(round, replica_group_, links_, m.id, round).first->second;
 }
 
 void NeighbourRounds::advance(Member& m, Outbox& out) {
@@ -139,7 +146,7 @@ void NeighbourRounds::advance(Member& m, Outbox& out) {
     if (!m.ready) {
       skip_round(m, out);
     } else if (exchange(m, out)) {
-      mix_and_end(m, out);
+      end_round(m, out);
     } else {
       break;
     }
@@ -200,26 +207,26 @@ void NeighbourRounds::skip_round(Member& m, Outbox& out) {
   next_round(m);
 }
 
-// Sends the replica along the edges that are known to be used. Returns true once every neighbour
-// has sent its replica or skipped the round.
+// Sending begins on each edge as soon as it is known to be used, and mixing when all are known.
 bool NeighbourRounds::exchange(Member& m, Outbox& out) {
-  bool all = true;
+  ChunkExchange& chunks = exchange_of(m, m.round);
+  bool all_are_known = true;
   for (Neighbour& n : m.neighbours) {
     const PeerRound& received = n.rounds[m.round];
     if (!n.sent && (received.done || !backup_)) {
       n.sent = true;
-      out.send(replica_group_.node_of(n.id), Kind::mix, links_.message({m.id, n.id, m.round}));
+      chunks.begin(n.id, n.weight, Kind::mix, out);
     }
-    all = all && (received.skips || !received.mix.empty());
+    all_are_known = all_are_known && (received.skips || received.done);
   }
-  return all;
+  chunks.send_window(out);
+  return all_are_known && chunks.mix(out);
 }
 
-void NeighbourRounds::mix_and_end(Member& m, Outbox& out) {
+void NeighbourRounds::end_round(Member& m, Outbox& out) {
   MixRecord record{m.round, m.rule ? m.rule->cycle() : m.round, {}, {}};
   for (Neighbour& n : m.neighbours) record.used.push_back(n.rounds[m.round].done);
   record.row = metropolis_row(graph_, m.id.value, record.used);
-  mix(m, record);
   if (!backup_ && !m.neighbours.empty()) count_reason("all neighbours were ready");
   if (m.rule) m.rule->ended(m.round, record.used);
   m.recent.push_back(std::move(record));
@@ -230,41 +237,12 @@ void NeighbourRounds::mix_and_end(Member& m, Outbox& out) {
   if (replica_group_.waits(m.id)) replica_group_.release(m.id, out);
 }
 
-// Adds weighted differences, so that one end of an edge gains exactly what the other loses.
-void NeighbourRounds::mix(Member& m, const MixRecord& record) {
-  const std::span<float> values = replica_group_.values(m.id);
-  struct Used {
-    const float *theirs, *own;
-    float weight;
-  };
-  std::vector<Used> used;
-  for (size_t i = 0; i < m.neighbours.size(); ++i) {
-    if (!record.used[i]) continue;
-    Neighbour& n = m.neighbours[i];
-    const auto weight = static_cast<float>(record.row.of[i]);
-    if (LinkCopies* link = links_.of(m.id, n.id)) {
-      link->take();
-      used.push_back({link->theirs().data(), link->mine().data(), weight * link->agreement()});
-    } else {
-      used.push_back({floats_of(n.rounds[m.round].mix).data(), values.data(), weight});
-    }
-  }
-  for (size_t from = 0; from < values.size(); from += kMixBlock) {
-    const size_t count = std::min(kMixBlock, values.size() - from);
-    std::fill_n(change_.begin(), count, 0.0f);
-    for (const Used& u : used) {
-      const float *theirs = u.theirs + from, *own = u.own + from;
-      for (size_t j = 0; j < count; ++j) change_[j] += u.weight * (theirs[j] - own[j]);
-    }
-    for (size_t j = 0; j < count; ++j) values[from + j] += change_[j];
-  }
-}
-
 void NeighbourRounds::next_round(Member& m) {
   for (Neighbour& n : m.neighbours) {
     n.rounds.erase(m.round);
     n.sent = false;
   }
+  m.exchanges.erase(m.round);
   ++m.round;
   if (backup_ && !m.neighbours.empty() && m.closed_by_self != m.round)
     count_reason("another worker closed the round");
@@ -288,11 +266,12 @@ void NeighbourRounds::send_notes(Member& m, Outbox& out) {
 
 std::string NeighbourRounds::waits_for(WorkerId worker) const {
   const Member& m = member(worker);
+  const auto chunks = m.exchanges.find(m.round);
   for (const Neighbour& n : m.neighbours) {
     const auto at = n.rounds.find(m.round);
+    const bool lacks_chunk = chunks != m.exchanges.end() && chunks->second.waits_for(n.id);
     const bool here =
-        at != n.rounds.end() &&
-        (at->second.skips || (m.closed > m.round ? !at->second.mix.empty() : at->second.done));
+        at != n.rounds.end() && (at->second.skips || (at->second.done && !lacks_chunk));
     if (!here) return fmt::format("worker {}", n.id.value);
   }
   return m.closed > m.round ? "nobody" : "workers further away";

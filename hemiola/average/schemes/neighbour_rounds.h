@@ -19,6 +19,10 @@
 // edge, so every round preserves the mean of all replicas. With a codec (lossy compression),
 // workers on different nodes mix approximate copies of their values, which both ends know
 // (link_copies.h).
+//
+// The replicas travel in chunks (chunk_exchange.h). A chunk is mixed only when it has arrived from
+// all neighbours whose edges are used, so a round multiplies every chunk by the same matrix. A
+// worker's values are read and changed only while it is ready, and thus blocked in a call.
 #pragma once
 
 #include <deque>
@@ -28,9 +32,9 @@
 #include <vector>
 
 #include "hemiola/average/replicas/strategy.h"
+#include "hemiola/average/schemes/chunk_exchange.h"
 #include "hemiola/average/schemes/close_rule.h"
 #include "hemiola/average/schemes/ended_rounds.h"
-#include "hemiola/average/schemes/link_copies.h"
 
 namespace hemiola {
 
@@ -59,10 +63,13 @@ class NeighbourRounds final : public Strategy {
 
   explicit NeighbourRounds(ReplicaGroup& replica_group);
 
+  bool needs_values(WorkerId worker) const override { return !member(worker).neighbours.empty(); }
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
   void became_idle(WorkerId worker, Instant now, Outbox& out) override;
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
   bool exchanges_complete(WorkerId worker) const override;
+  // An idle worker may have joined a round of the next pass, which must end before it computes.
+  bool all_exchanges_complete() const override;
   float step_weight(WorkerId worker) const override;
   std::string waits_for(WorkerId worker) const override;
 
@@ -85,18 +92,19 @@ class NeighbourRounds final : public Strategy {
   // The messages received from a neighbour for one round.
   struct PeerRound {
     bool done = false, skips = false;
-    Bytes mix;  // its replica; empty until that has arrived
   };
   struct Neighbour {
     WorkerId id;
+    float weight = 0;                      // of the edge
     std::map<uint32_t, PeerRound> rounds;  // for the current and later rounds
-    bool sent = false;                     // this worker has sent its replica in this round
+    bool sent = false;                     // this worker has begun to send in this round
   };
   // A worker of this node. All rounds before `closed` are closed. Invariant: closed <= round,
   // except until advance() runs and while the worker finishes a round in which it takes part.
   struct Member {
     WorkerId id;
     std::vector<Neighbour> neighbours;
+    std::map<uint32_t, ChunkExchange> exchanges;  // by round; chunks of the next may come early
     std::unique_ptr<TreeRule> rule;     // decides when to close a round; nullptr under consensus
     std::unique_ptr<EndedRounds> ends;  // finds out when all workers have finished a round
     uint32_t round = 0;
@@ -115,8 +123,8 @@ class NeighbourRounds final : public Strategy {
   }
 
   bool is_valid(const Member& m, const Neighbour& from, Kind kind, uint32_t round) const;
-  void record_message(Member& m, Neighbour& from, Kind kind, uint32_t round, const Bytes& tail,
-                      Outbox& out);
+  void record_message(Member& m, Neighbour& from, const PeerMessage& message, Outbox& out);
+  ChunkExchange& exchange_of(Member& m, uint32_t round);
   // Takes the worker through as many rounds as the messages so far allow.
   void advance(Member& m, Outbox& out);
   bool becomes_ready(const Member& m) const;
@@ -126,11 +134,9 @@ class NeighbourRounds final : public Strategy {
   // Records that the rounds before `closed` are closed, and tells the other neighbours.
   void raise_closed(Member& m, uint32_t closed, WorkerId heard_from, Outbox& out);
   void skip_round(Member& m, Outbox& out);
-  // Sends the replica along the used edges. Returns true once every neighbour has sent its own or
-  // has skipped the round.
+  // Sends and mixes the chunks that it can. Returns true once all are mixed.
   bool exchange(Member& m, Outbox& out);
-  void mix_and_end(Member& m, Outbox& out);
-  void mix(Member& m, const MixRecord& record);
+  void end_round(Member& m, Outbox& out);
   void next_round(Member& m);
   void send_control(const Member& m, WorkerId to, Kind kind, uint32_t round, Outbox& out,
                     uint32_t extra = 0);
@@ -141,7 +147,6 @@ class NeighbourRounds final : public Strategy {
   Graph graph_, tree_;           // tree_ is a spanning tree of graph_
   ReplicaGroupLinks links_;      // encodes and decodes the replicas in messages
   std::vector<Member> members_;  // of the local workers
-  std::vector<float> change_;    // scratch space: what mixing adds to a range of values
 };
 
 }  // namespace hemiola

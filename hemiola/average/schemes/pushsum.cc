@@ -38,14 +38,19 @@ PushSum::PushSum(ReplicaGroup& replica_group) : Strategy(replica_group), links_(
   }
   expected_delay_ /= static_cast<double>(graphs_.size() * replica_group.size());
   members_.resize(replica_group.local().size());
+  continue_from_mean();
   for (const Graph& g : graphs_) {
     const auto in = in_lists(g);
     for (const WorkerId w : replica_group.local()) {
       for (const uint32_t from : in[w.value]) {
-        member(w).next[WorkerId{from}] = next_step(WorkerId{from}, w, 0);
+        member(w).next[WorkerId{from}].step = next_step(WorkerId{from}, w, 0);
       }
     }
   }
+}
+
+void PushSum::continue_from_mean() {
+  for (Member& m : members_) m.masses.assign(replica_group_.chunks(), 1);
 }
 
 // The first step from `least` on in which `from` sends to `to`. REQUIRES: there is one.
@@ -62,15 +67,17 @@ std::optional<WorkerId> PushSum::late(WorkerId worker) const {
   const Member& m = member(worker);
   const int64_t needed = int64_t{m.steps} - 1 - replica_group_.options().rule.late;
   for (const auto& [from, next] : m.next) {
-    if (next <= needed) return from;
+    if (next.step <= needed) return from;
   }
   return std::nullopt;
 }
 
 void PushSum::stepped(WorkerId worker, Instant, Outbox& out) {
   if (replica_group_.options().sabotage == AverageSabotage::restarted_mass) {
-    const auto scale = static_cast<float>(1 / std::exchange(member(worker).mass, 1));
-    for (float& x : replica_group_.values(worker)) x *= scale;
+    for (uint32_t chunk = 0; chunk < replica_group_.chunks(); ++chunk) {
+      const auto scale = static_cast<float>(1 / std::exchange(member(worker).masses[chunk], 1));
+      for (float& x : replica_group_.values(worker, chunk)) x *= scale;
+    }
   }
   push(worker, out);
   if (late(worker)) return;
@@ -83,7 +90,10 @@ void PushSum::stepped(WorkerId worker, Instant, Outbox& out) {
 void PushSum::state(StateFields& fields) {
   for (const WorkerId w : replica_group_.local()) {
     const std::string name = std::to_string(w.value);
-    fields.number("mass." + name, member(w).mass);
+    fields.number("mass." + name, member(w).masses[0]);
+    for (uint32_t chunk = 1; chunk < replica_group_.chunks(); ++chunk) {
+      fields.number(fmt::format("mass.{}.{}", name, chunk), member(w).masses[chunk]);
+    }
     fields.floats("values." + name, replica_group_.values(w));
   }
 }
@@ -91,19 +101,40 @@ void PushSum::state(StateFields& fields) {
 void PushSum::became_idle(WorkerId worker, Instant, Outbox& out) { push_as_asked(worker, out); }
 
 void PushSum::release(WorkerId worker, Outbox& out) {
-  replica_group_.release(worker, out, member(worker).mass);
+  replica_group_.release(worker, out, member(worker).masses);
 }
 
 void PushSum::push(WorkerId worker, Outbox& out) {
+  ++member(worker).steps;
+  send_window(worker, out);
+}
+
+// The acknowledgement of a last chunk may be deferred, so the window must not depend on it.
+bool PushSum::may_send(const Member& m, WorkerId worker) const {
+  if (is_last(m.unsent.chunk)) return true;
+  return std::ranges::all_of(graph(m.unsent.step).out[worker.value], [&](uint32_t to) {
+    const auto counts = [&](const Pushed& p) { return p.to.value == to && !is_last(p.chunk); };
+    return std::ranges::count_if(m.open, counts) < replica_group_.chunking().window;
+  });
+}
+
+void PushSum::send_window(WorkerId worker, Outbox& out) {
   Member& m = member(worker);
-  ++m.steps;
+  while (m.unsent.step < m.steps && may_send(m, worker)) {
+    send_shares(worker, out);
+    if (is_last(m.unsent.chunk++)) m.unsent = {m.unsent.step + 1, 0};
+  }
+}
+
+void PushSum::send_shares(WorkerId worker, Outbox& out) {
+  const Member& m = member(worker);
   std::vector<WorkerId> plain, encoded;
-  for (const uint32_t r : graph(m.steps - 1).out[worker.value]) {
+  for (const uint32_t r : graph(m.unsent.step).out[worker.value]) {
     (links_.of(worker, WorkerId{r}) ? encoded : plain).push_back(WorkerId{r});
   }
   const auto parts = static_cast<float>(plain.size() + encoded.size() + 1);
-  const double mass = m.mass / parts;
-  send_plain_shares(worker, plain, 1 / parts, mass, out);
+  const double mass = m.masses[m.unsent.chunk] / parts;
+  if (!plain.empty()) send_plain_shares(worker, plain, 1 / parts, mass, out);
   if (!encoded.empty()) send_encoded_shares(worker, encoded, mass, out);
 }
 
@@ -111,38 +142,39 @@ void PushSum::push(WorkerId worker, Outbox& out) {
 // preserved up to the last bit.
 void PushSum::send_plain_shares(WorkerId worker, std::span<const WorkerId> to, float part,
                                 double mass, Outbox& out) {
-  const std::span<float> values = replica_group_.values(worker);
+  Member& m = member(worker);
+  const auto [step, chunk] = m.unsent;
+  const std::span<float> values = replica_group_.values(worker, chunk);
+  const auto write_share = [&](float* share) {
+    for (size_t i = 0; i < values.size(); ++i) share[i] = part * values[i];
+  };
   for (const WorkerId peer : to) {
-    const Pushed head{worker, peer, member(worker).steps - 1, 0, mass};
-    send(head,
-         with_floats(head, values.size(),
-                     [&](float* share) {
-                       for (size_t i = 0; i < values.size(); ++i) share[i] = part * values[i];
-                     }),
-         out);
+    const Pushed head{worker, peer, step, chunk, mass};
+    send(head, with_floats(head, values.size(), write_share), out);
   }
   const auto count = static_cast<float>(to.size());
   for (float& x : values) x -= count * (part * x);
-  member(worker).mass -= count * mass;
+  m.masses[chunk] -= count * mass;
 }
 
 void PushSum::send_encoded_shares(WorkerId worker, std::span<const WorkerId> to, double mass,
                                   Outbox& out) {
   Member& m = member(worker);
-  const std::span<float> values = replica_group_.values(worker);
-  const auto scale = static_cast<float>(1 / m.mass);
+  const auto [step, chunk] = m.unsent;
+  const std::span<float> values = replica_group_.values(worker, chunk);
+  const auto scale = static_cast<float>(1 / m.masses[chunk]);
   model_.resize(values.size());
   for (size_t i = 0; i < values.size(); ++i) model_[i] = scale * values[i];
   for (const WorkerId peer : to) {
     LinkCopies& copies = *links_.of(worker, peer);
-    Pushed head{worker, peer, m.steps - 1};
-    Writer body(sizeof head + copies.bytes_for_message());
+    Pushed head{worker, peer, step, chunk};
+    Writer body(sizeof head + copies.bytes_for_message(chunk));
     body.put(head);
-    copies.encode(model_, body);
-    head.mass = mass * copies.share_sent() * copies.share_sent();
+    copies.encode(chunk, model_, body);
+    head.mass = mass * copies.share_sent(chunk) * copies.share_sent(chunk);
     body.patch(0, head);
-    add_times(values, -static_cast<float>(head.mass), copies.mine());
-    m.mass -= head.mass;
+    add_times(values, -static_cast<float>(head.mass), copies.mine(chunk));
+    m.masses[chunk] -= head.mass;
     send(head, std::move(body).take(), out);
   }
 }
@@ -160,7 +192,8 @@ void PushSum::push_as_asked(WorkerId worker, Outbox& out) {
 void PushSum::on_message(const Envelope& message, Instant, Outbox& out) {
   const auto [kind, head, tail] = WorkerMessage<Pushed>::of(message, replica_group_.place());
   if (kind == Kind::push) return on_push(head, tail, out);
-  if (kind != Kind::done || !tail.empty()) refuse("not a message of push-sum");
+  const Kind answer = is_last(head.chunk) ? Kind::done : Kind::chunk_taken;
+  if (kind != answer || !tail.empty()) refuse("not a message of push-sum");
   on_ack(head, out);
 }
 
@@ -169,19 +202,21 @@ void PushSum::on_push(const Pushed& head, const Bytes& tail, Outbox& out) {
   Member& m = member(worker);
   const auto next = m.next.find(head.from);
   const bool fits = std::isfinite(head.mass) && head.mass >= 0 && next != m.next.end() &&
-                    next->second == head.step;
+                    next->second == Position{head.step, head.chunk};
   if (!fits) refuse("an invalid share");
   add_share(head, tail);
+  if (!is_last(next->second.chunk++)) return ack(head, out);
+  replica_group_.others_changed(worker);
   lateness_.add(static_cast<int32_t>(int64_t{m.steps} - 1 - head.step));
-  next->second = next_step(head.from, worker, head.step + 1);
+  next->second = {next_step(head.from, worker, head.step + 1), 0};
   m.asked = std::max<int64_t>(m.asked, head.step);
   if (replica_group_.waits(worker) && !late(worker)) {
     count_reason("a missing message arrived");
     release(worker, out);
   }
-  const bool had_no_open_push = m.open.empty();
+  const bool had_no_open_push = !m.has_open_push();
   if (replica_group_.is_idle(worker)) push_as_asked(worker, out);
-  if (had_no_open_push && !m.open.empty()) {
+  if (had_no_open_push && m.has_open_push()) {
     m.due = head;
   } else {
     ack(head, out);
@@ -189,26 +224,29 @@ void PushSum::on_push(const Pushed& head, const Bytes& tail, Outbox& out) {
 }
 
 void PushSum::add_share(const Pushed& head, const Bytes& tail) {
-  LinkCopies* copies = links_.hold(head.to, head.from, tail);
-  if (copies) copies->take();
+  const ReceivedChunk received = links_.read(head.to, head.from, head.chunk, tail);
+  LinkCopies* copies = links_.of(head.to, head.from);
+  if (copies) copies->take(received);
   const bool lost = replica_group_.options().sabotage == AverageSabotage::lost_shares &&
                     mix(head.from.value, head.to.value, head.step) % 10 == 0;
   if (lost) return;
-  add_times(replica_group_.values(head.to), copies ? static_cast<float>(head.mass) : 1,
-            copies ? copies->theirs() : floats_of(tail));
-  member(head.to).mass += head.mass;
-  replica_group_.others_changed(head.to);
+  add_times(replica_group_.values(head.to, head.chunk), copies ? static_cast<float>(head.mass) : 1,
+            copies ? copies->theirs(head.chunk) : floats_of(tail));
+  member(head.to).masses[head.chunk] += head.mass;
 }
 
 void PushSum::on_ack(const Pushed& head, Outbox& out) {
   Member& m = member(head.to);
-  std::erase_if(m.open, [&](const Pushed& p) { return p.to == head.from && p.step == head.step; });
-  if (m.open.empty() && m.due) ack(*std::exchange(m.due, std::nullopt), out);
+  std::erase_if(m.open, [&](const Pushed& p) {
+    return p.to == head.from && p.step == head.step && p.chunk == head.chunk;
+  });
+  send_window(head.to, out);
+  if (!m.has_open_push() && m.due) ack(*std::exchange(m.due, std::nullopt), out);
 }
 
 void PushSum::ack(const Pushed& head, Outbox& out) {
-  out.send(replica_group_.node_of(head.from), Kind::done,
-           with_floats(Pushed{head.to, head.from, head.step}, {}));
+  out.send(replica_group_.node_of(head.from), is_last(head.chunk) ? Kind::done : Kind::chunk_taken,
+           with_floats(Pushed{head.to, head.from, head.step, head.chunk}, {}));
 }
 
 std::string PushSum::waits_for(WorkerId worker) const {
@@ -222,8 +260,8 @@ std::vector<PushSum::Pushed> PushSum::open() const {
   return pushed;
 }
 
-bool PushSum::has(WorkerId worker, WorkerId from, uint32_t step) const {
-  return step < member(worker).next.at(from);
+bool PushSum::has(const Pushed& pushed) const {
+  return Position{pushed.step, pushed.chunk} < member(pushed.to).next.at(pushed.from);
 }
 
 }  // namespace hemiola

@@ -13,6 +13,12 @@
 // momentum 1 - w (Defazio: Momentum via Primal Averaging, 2020). Each step is added to x in full,
 // so the data of all workers have the same weight.
 //
+// Chunks. A push travels chunk by chunk, and the worker may take further steps meanwhile. Each
+// chunk is split at the moment when it is sent, so it has a mass of its own. A worker sends its
+// pushes one after the other. The receiver answers the last chunk with the push's acknowledgement,
+// and each other with `chunk_taken`. At most a window of those others is unanswered on a link.
+// Below, a *message* is a whole push, which has arrived when its last chunk has.
+//
 // Bounded delay. A worker begins step t + 1 only when it has all messages of the steps up to t - N,
 // so it never sends much more mass than it receives. A worker that has no work left in the pass
 // over the data is *idle*. It takes no steps of its own, but it still pushes for every step up to
@@ -54,40 +60,52 @@ class PushSum final : public Strategy {
  public:
   explicit PushSum(ReplicaGroup& replica_group);
 
+  bool needs_values(WorkerId) const override { return replica_group_.size() > 1; }
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
   void became_idle(WorkerId worker, Instant now, Outbox& out) override;
+  void continue_from_mean() override;
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
   void state(StateFields& fields) override;
-  bool exchanges_complete(WorkerId worker) const override { return member(worker).open.empty(); }
-  double mass(WorkerId worker) const override { return member(worker).mass; }
+  bool exchanges_complete(WorkerId worker) const override {
+    return !member(worker).has_open_push();
+  }
+  std::span<const double> masses(WorkerId worker) const override { return member(worker).masses; }
   std::string waits_for(WorkerId worker) const override;
   double expected_delay() const override { return expected_delay_; }
 
   // How many steps a message was behind the worker that got it. At most N.
   const StalenessHistogram& lateness() const { return lateness_; }
-  // The number of steps for which the worker has sent its shares.
+  // The number of steps for which the worker has begun to push.
   uint32_t steps(WorkerId worker) const { return member(worker).steps; }
 
-  // The header of a push message. Its acknowledgement consists of this header alone.
+  // The header of a chunk of a push. Its acknowledgement consists of this header alone.
   struct Pushed {
     WorkerId from, to;
     uint32_t step = 0;
-    uint32_t zero = 0;  // padding
+    uint32_t chunk = 0;
     double mass = 0;
   };
-  // The messages of this node's workers that have not been acknowledged.
+  // The chunks that this node's workers have sent and that have not been acknowledged.
   std::vector<Pushed> open() const;
-  // Whether the worker has added the message that `from` sent in that step.
-  bool has(WorkerId worker, WorkerId from, uint32_t step) const;
+  // Whether the receiver, which is a worker of this node, has added that chunk.
+  bool has(const Pushed& pushed) const;
 
  private:
+  // A place in a sequence of pushes.
+  struct Position {
+    uint32_t step = 0, chunk = 0;
+    friend auto operator<=>(const Position&, const Position&) = default;
+  };
   struct Member {
-    double mass = 1;
+    std::vector<double> masses;  // by chunk
     uint32_t steps = 0;
+    Position unsent;                    // the first chunk that it has not sent
     int64_t asked = -1;                 // the latest step of all messages received
-    std::map<WorkerId, uint32_t> next;  // by sender: the step of the next message
-    std::vector<Pushed> open;           // pushes that are not yet acknowledged
-    std::optional<Pushed> due;          // a push to acknowledge once `open` is empty
+    std::map<WorkerId, Position> next;  // by sender: the chunk that will arrive next
+    std::vector<Pushed> open;           // chunks that are not yet acknowledged
+    std::optional<Pushed> due;          // a push to acknowledge once its own are
+
+    bool has_open_push() const { return unsent.step < steps || !open.empty(); }
   };
 
   Member& member(WorkerId worker) {
@@ -103,6 +121,12 @@ class PushSum final : public Strategy {
   // A sender whose message must arrive before this worker's next step.
   std::optional<WorkerId> late(WorkerId worker) const;
   void push(WorkerId worker, Outbox& out);
+  bool is_last(uint32_t chunk) const { return chunk + 1 == replica_group_.chunks(); }
+  // Whether the window lets the worker send Member::unsent to all its receivers.
+  bool may_send(const Member& m, WorkerId worker) const;
+  void send_window(WorkerId worker, Outbox& out);
+  // These three send the chunk Member::unsent.
+  void send_shares(WorkerId worker, Outbox& out);
   void send_plain_shares(WorkerId worker, std::span<const WorkerId> to, float part, double mass,
                          Outbox& out);
   void send_encoded_shares(WorkerId worker, std::span<const WorkerId> to, double mass, Outbox& out);
@@ -117,7 +141,7 @@ class PushSum final : public Strategy {
   ReplicaGroupLinks links_;
   std::vector<Graph> graphs_;    // for steps 0, 1, ..., then again from the first
   std::vector<Member> members_;  // of the local workers
-  std::vector<float> model_;     // of the worker that pushes
+  std::vector<float> model_;     // of the chunk that is being encoded
   StalenessHistogram lateness_;
   double expected_delay_ = 0;  // the mean number of shares received per step
 };

@@ -1,0 +1,65 @@
+// One worker's side of a symmetric exchange of values with one or more partners, chunk by chunk.
+//
+// Sending a whole model as one message would need several copies of it, and messages have a maximum
+// size. The worker therefore reads a chunk from its values only when the window (Chunking) allows,
+// and keeps what it has sent until the same chunk of every partner has arrived. It then *mixes* the
+// chunk, which adds weight * (theirs - sent) for each partner, and sends the chunk that is a window
+// further on. With a codec, the public copies of link_copies.h take the place of both vectors.
+//
+// Invariants:
+// - If both ends of a link use the same weight, one gains exactly what the other loses, whatever
+//   else changes the values in the meantime.
+// - For each partner, at most one window of sent chunks and two of received ones are kept.
+// - There is no deadlock, because sending a chunk depends only on earlier chunks.
+#pragma once
+
+#include <deque>
+#include <map>
+
+#include "hemiola/average/schemes/link_copies.h"
+
+namespace hemiola {
+
+class ChunkExchange {
+ public:
+  // The references must outlive this object. `round` is written into the messages' PeerHead.
+  ChunkExchange(ReplicaGroup& replica_group, ReplicaGroupLinks& links, WorkerId self,
+                uint32_t round = 0)
+      : replica_group_(replica_group), links_(links), self_(self), round_(round) {}
+
+  // Makes the worker a partner, and sends it only the first chunk, as a message of this kind.
+  void begin(WorkerId partner, float weight, Kind kind, Outbox& out);
+  // Sends all partners the chunks that the window allows, as Kind::mix.
+  void send_window(Outbox& out);
+  // Keeps a chunk for mix(). It does not touch the values, and may precede begin(). Throws
+  // std::runtime_error unless the message is a valid next chunk.
+  void receive(const PeerMessage& message);
+  // Mixes the chunks that have arrived from all partners, and sends further ones. Returns whether
+  // the exchange is complete. REQUIRES: begin() has been called for every partner.
+  bool mix(Outbox& out);
+
+  // Whether the exchange cannot continue without another chunk of this worker.
+  bool waits_for(WorkerId partner) const;
+
+ private:
+  struct Partner {
+    bool has_begun = false;
+    float weight = 0;
+    // Both start at the chunk `mixed_`.
+    std::deque<Bytes> sent;
+    std::deque<ReceivedChunk> received;
+  };
+
+  uint32_t chunks() const { return replica_group_.chunks(); }
+  void send_next(WorkerId to, Partner& partner, Kind kind, Outbox& out);
+  void mix_next();
+
+  ReplicaGroup& replica_group_;
+  ReplicaGroupLinks& links_;
+  const WorkerId self_;
+  const uint32_t round_;
+  std::map<WorkerId, Partner> partners_;
+  uint32_t mixed_ = 0;  // the number of chunks that are complete
+};
+
+}  // namespace hemiola
