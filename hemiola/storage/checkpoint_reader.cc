@@ -36,7 +36,8 @@ class SavedStrategyState final : public StateFields {
  private:
   [[noreturn]] void lacks(std::string_view name) const {
     throw Error(path_ + " has no `average." + std::string(name) +
-                "` that fits; was it written by another version?");
+                "` that fits, so another version has probably written it; resume under another "
+                "sync.scheme, which starts from its mean");
   }
 
   std::span<const std::byte> data(std::string_view name) const {
