@@ -16,8 +16,8 @@ constexpr int64_t kDecayPercent = 2;  // how much the longest gap decays with ea
 
 SilenceVerdict judge_silence(NodeId peer, const PeerHistory& history, Instant now,
                              const ClusterOptions& o) {
-  const Duration silence = now - history.heard;
-  const std::string fact = name_of(peer) + " is silent for " + text_of(silence);
+  const Duration silence = now - history.heard - o.busy_allowance;
+  const std::string fact = name_of(peer) + " is silent for " + text_of(now - history.heard);
   if (o.on_silence == OnSilence::remove) {
     const Duration usual{kLimitOverUsualGap * history.longest.ns};
     if (silence >= std::min(o.silence_limit, std::max(kShortestLimit, usual))) {
@@ -45,7 +45,8 @@ std::optional<std::string> FailureDetector::heard(NodeId peer, Instant now) {
 
 bool FailureDetector::is_overdue(NodeId peer, Instant now) const {
   const auto heard = last_heard(peer);
-  return heard && (now - *heard).ns >= kOverdueBeats * options_.heartbeat.ns;
+  return heard &&
+         (now - *heard - options_.busy_allowance).ns >= kOverdueBeats * options_.heartbeat.ns;
 }
 
 std::optional<Instant> FailureDetector::last_heard(NodeId peer) const {
@@ -62,7 +63,7 @@ FailureDetector::Findings FailureDetector::judge(Instant now) {
     for (auto& [peer, history] : peers_) {
       history.heard = std::min(now, history.heard + findings.absence);
     }
-    if (gap >= options_.silence_warn) {
+    if (gap >= options_.silence_warn + options_.busy_allowance) {
       findings.held_up = "this node was held up for " + text_of(gap);
     }
   }

@@ -35,6 +35,15 @@ TEST(FailureDetector, The_end_comes_at_the_limit_only_when_asked_for) {
   EXPECT_EQ(verdict.reason, "node 2 is silent for 5 s");
 }
 
+TEST(FailureDetector, A_node_that_is_busy_with_a_large_model_is_not_removed) {
+  ClusterOptions o;
+  o.on_silence = OnSilence::remove;
+  EXPECT_EQ(judge_silence(kPeer, {at(0), {}}, at(8), o).what, Silence::failed);
+  o.busy_allowance = seconds(7);
+  EXPECT_EQ(judge_silence(kPeer, {at(0), {}}, at(8), o).what, Silence::none);
+  EXPECT_EQ(judge_silence(kPeer, {at(0), {}}, at(9), o).what, Silence::failed);
+}
+
 // Judges every 250 ms from `from` to `until`. Returns the first finding.
 std::optional<FailureDetector::Finding> watch(FailureDetector& detector, double from,
                                               double until) {

@@ -62,6 +62,9 @@ struct ClusterOptions {
   // Under OnSilence::end, the job ends after a silence of this length. Under OnSilence::remove, the
   // peer is removed by then at the latest.
   Duration silence_limit = seconds(30);
+  // For how long a healthy node may be busy with a single event, such as a pass over a large model.
+  // A silence counts only beyond this time.
+  Duration busy_allowance{};
 
   // The job survives the failure of nodes, and new nodes may join.
   bool survives_failures = false;

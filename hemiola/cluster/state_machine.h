@@ -79,6 +79,8 @@ class ClusterStateMachine : public StateMachine {
 
   // Returns a value once for each time that the job becomes blocked.
   std::optional<BlockedJob> take_blocked_job() { return std::exchange(blocked_job_, std::nullopt); }
+  // Sets ClusterOptions::busy_allowance, which depends on the model and so is not known at first.
+  void set_busy_allowance(Duration time) { options_.busy_allowance = time; }
   // Sets how long a worker of this node has waited for others so far. Heartbeats carry the value.
   void set_waited(Duration own) { status_.set_waited(options_.self, own); }
   // How long the workers of each member have waited. Empty unless this node is the leader and the
@@ -195,7 +197,7 @@ class ClusterStateMachine : public StateMachine {
     return membership_.members.empty() ? joining_.leader : membership_.members[0].node;
   }
 
-  const ClusterOptions options_;
+  ClusterOptions options_;
   Phase phase_ = Phase::idle;
   Membership membership_;
   std::optional<Membership> next_membership_;  // while the workers stop for it

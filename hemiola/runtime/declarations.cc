@@ -378,6 +378,16 @@ bool Declarations::trains_tables() const {
   return !borrows_replicas() || tables_.size() > replicas_.size();
 }
 
+uint64_t Declarations::averaged_values() const {
+  uint64_t values = 0;
+  if (borrows_replicas()) {
+    for (const DeclaredReplica& replica : replicas_) values += replica.memory.values.size();
+  } else if (averages_tables()) {
+    for (const DeclaredTable& t : tables_) values += uint64_t{t.spec.rows} * t.spec.row_length;
+  }
+  return values;
+}
+
 // The default of sync.copies under an averaging scheme is meant for a job without trained tables.
 uint32_t Declarations::copies_of_rows() const {
   if (!trains_tables()) return 1;

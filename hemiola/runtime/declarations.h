@@ -89,7 +89,8 @@ class Declarations {
   // Whether a part of the model is trained on the parameter server. If not, the node's tables serve
   // only for barriers and for saving.
   bool trains_tables() const;
-  uint32_t copies_of_rows() const;  // the number of nodes that store each row
+  uint64_t averaged_values() const;  // the floats of a worker that an averaging scheme applies to
+  uint32_t copies_of_rows() const;   // the number of nodes that store each row
   bool has_stamps() const;
   bool expires_rows() const;  // some table has TableShape::expire_after
   // Whether partitions (groups of rows) move to the node that needs them. The engine then stores

@@ -334,6 +334,8 @@ void RealNode::on_ready(const std::exception* failure) {
     const Scheme& scheme = *setup_.engine().sync.scheme;
     cluster_->sharing = {node_->declared().exact_steps().has_value(), scheme.average,
                          scheme.staleness.bounded()};
+    cluster_->averaged_values =
+        node_->declared().averaged_values() * setup_.engine().cluster.workers;
     const Description& description = node_->declared().description();
     driver_->post_event(
         Prepared{.digest = mix(description.data_digest, hash_bytes(node_->declared().text())),

@@ -35,6 +35,12 @@ void WatchedCluster::run(WorkerPort& port, const std::function<void(WorkerPort&)
 
 void WatchedCluster::on(Event& event, Instant now, Outbox& out) {
   if (std::holds_alternative<TimerFired>(event)) sample_waits(now);
+  if (const auto* prepared = std::get_if<Prepared>(&event); prepared && prepared->error.empty()) {
+    // An averaging scheme copies or compresses a whole replica in one event, and meanwhile the node
+    // sends no heartbeat. This rate allows for memory that is touched for the first time.
+    constexpr uint64_t kValuesPerSecond = 16 << 20;
+    set_busy_allowance(seconds(static_cast<double>(averaged_values / kValuesPerSecond)));
+  }
   const bool asked_to_stop = std::holds_alternative<LeaveAsked>(event);
   ClusterStateMachine::on(event, now, out);
   if (asked_to_stop && std::exchange(reports_stop_request, false)) events_.emit(StopRequested{});

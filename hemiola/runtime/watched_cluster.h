@@ -34,7 +34,9 @@ class WatchedCluster final : public ClusterStateMachine {
 
   std::function<void(BlockedJob)> on_blocked;  // called in the event loop's thread
   std::atomic<bool> reports_stragglers{true};
-  SharingOfModel sharing;  // for the advice; set before the workers start
+  // These two describe the model, and must be set before the event Prepared is posted.
+  SharingOfModel sharing;        // for the advice
+  uint64_t averaged_values = 0;  // floats in the replicas of this node
   // Whether this class emits the event StopRequested at the next request to stop the job. The
   // thread that receives signals must not emit it, because a listener may block, and a second
   // signal must still end the process.
