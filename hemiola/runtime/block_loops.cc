@@ -413,12 +413,12 @@ void BlockLoops::step(size_t examples) {
   bool begun = false;  // clocks and rounds start anew in a generation, so a step is not repeated
   slot_.until_done([&](WorkerGeneration& generation) {
     rows_.take_changes_for_step(generation);
+    const bool has_averaged = replicas_.resume_exchanges(generation);
     if (!std::exchange(begun, true) && !generation.catching_up()) {
       position_.stepped = true;
       generation.state->training().step(examples);
-      if (!generation.node.steps) replicas_.step(generation, examples);
+      if (!generation.node.steps && !has_averaged) replicas_.step(generation, examples);
     }
-    replicas_.resume_exchanges(generation);
     rows_.show_replicas(generation);
   });
 }

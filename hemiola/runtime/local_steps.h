@@ -1,8 +1,9 @@
-// One worker's side of local steps: the steps of ExactSteps under an averaging scheme, in which a
-// worker trains on its own share of the micro-batches and waits for no sum of gradients.
+// Keeps track of one worker's *local steps*. These use the same loops as exact steps (ExactSteps),
+// but a worker trains on its own share of the micro-batches, and does not wait for a sum of
+// gradients.
 //
-// StepLoops (step_loops.h) runs the loops, and leaves to this class what differs from an exact
-// step. The leader plans the shares (steps/local_planner.h), and the scheme averages the models
+// StepLoops (step_loops.h) runs the loops over steps and micro-batches, and calls this class. The
+// leader plans the shares (steps/local_planner.h), and the averaging scheme exchanges the models
 // after the steps in which this worker has trained (program_replicas.h).
 //
 // No worker knows the totals of a whole step. So each keeps a *tally* of the examples that it has
@@ -30,11 +31,14 @@ class LocalSteps {
   void begin(const steps::TakeShare& call);
   // The next micro-batch of the share, if any. `upcoming` gets those that follow it.
   std::optional<uint32_t> next(std::vector<UpcomingMicroBatch>& upcoming);
+  // Records the examples and the loss of a micro-batch that is finished.
   void add(const Contribution& contribution);
-  // Ends the step, and returns its outcome. `last` is that of the step before.
+  // Ends the step, and returns its outcome. If this worker has had no share, the values, such as
+  // the loss, are taken from `last`, the previous outcome.
   steps::StepOutcome end(const steps::StepOutcome& last);
   uint32_t micro_batches_of_step() const { return left_.total; }  // in all shares
-  // The examples of the last step, once; nothing if this worker has had no share in it.
+  // Returns and clears the number of examples that this worker has trained on in the last step;
+  // nothing if it has had no share.
   std::optional<uint64_t> take_trained_examples() { return std::exchange(trained_, std::nullopt); }
 
   std::vector<double> tally() const { return {tally_.begin(), tally_.end()}; }

@@ -83,6 +83,10 @@ class Operations {
   // blocks do not count. REQUIRES: it had finished blocks when the generation began.
   void discard_pass(WorkerGeneration& generation);
 
+  // The program has jumped to a restart point. What it has changed in its replicas on its way there
+  // is in the job's model already, and is undone.
+  void after_jump(WorkerGeneration& generation) { rows_.discard_replica_changes(generation); }
+
   // Writes the results of the run and waits for the end of the job. It always throws JobEnded, to
   // end the attempt.
   [[noreturn]] void conclude(WorkerGeneration& generation, Concluded how);

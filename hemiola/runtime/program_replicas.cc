@@ -1,6 +1,7 @@
 #include "hemiola/runtime/program_replicas.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "hemiola/core/hash.h"
 #include "hemiola/core/random.h"
@@ -32,26 +33,31 @@ bool hashes_are_equal(std::span<const double> sums, uint64_t workers) {
 
 void ProgramReplicas::start(WorkerGeneration& generation) {
   if (!declared_.borrows_replicas() || declared_.exact_steps()) return;
+  if (!before_replay_.empty()) return;  // an earlier attempt has got the model
   // The node may have seen several generations by now, but no mean without this worker.
   has_model_ = !generation.node.borrowed_replicas->lacks_model();
   hash_after_mean_ = hash();
   position_.after_replay = [this] { undo_replayed_changes(); };
+  if (has_model_ && generation.catching_up()) return remember_until(generation.log().pass());
   resume_exchanges(generation);
 }
 
-void ProgramReplicas::resume_exchanges(WorkerGeneration& generation) {
-  if (!are_in_use() || declared_.exact_steps()) return;
-  if (!generation.catching_up()) before_replay_.clear();
-  if (generation.averaging.is_running || generation.was_concluded) return;
+// The workers that have the model take part when they come to a step or an operation that is new.
+// The mean then includes all that the program does on its way there, so a process that joins has to
+// undo that as well, and not only the operations that it replays.
+bool ProgramReplicas::resume_exchanges(WorkerGeneration& generation) {
+  if (!are_in_use() || declared_.exact_steps()) return false;
+  if (has_model_ && generation.catching_up()) return false;
   undo_replayed_changes();
+  before_replay_.clear();
+  if (generation.averaging.is_running || generation.was_concluded) return false;
   position_.changed = average(generation) || position_.changed;
-  remember_for_replay(generation);
+  return true;
 }
 
-void ProgramReplicas::remember_for_replay(WorkerGeneration& generation) {
+void ProgramReplicas::remember_until(uint32_t pass) {
+  replay_ends_at_ = pass;
   before_replay_.clear();
-  if (!generation.catching_up()) return;
-  replay_ends_at_ = generation.log().pass();
   for (const DeclaredReplica& replica : declared_.replicas()) {
     before_replay_.emplace_back(replica.memory.values.begin(), replica.memory.values.end());
   }
@@ -117,14 +123,16 @@ bool ProgramReplicas::average(WorkerGeneration& generation) {
   MeanCall call;
   call.are_equal = hashes_are_equal(std::span(sums).subspan(2), generation.place().workers());
   call.has_model = has_model_;
-  if (!call.are_equal || !averaging.is_running) {
+  const bool has_changed = sums[1] > 0;
+  if (!call.are_equal || has_changed || !averaging.is_running) {
     averaging.waited = averaging.waited + lend(generation, call);
-    averaging.is_running = has_model_ = true;
+    averaging.is_running = true;
+    if (!std::exchange(has_model_, true)) remember_until(UINT32_MAX);
     averaging.rounds = std::move(call.reasons);
     generation.sum({});  // nobody may take a step while the mean is incomplete on another node
   }
   hash_after_mean_ = call.are_equal ? own_hash : hash();
-  return sums[1] > 0;
+  return has_changed;
 }
 
 void ProgramReplicas::prepare_saving(WorkerGeneration& generation) {

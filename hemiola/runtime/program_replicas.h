@@ -1,5 +1,6 @@
-// One worker's side of the replicas that an averaging scheme borrows from the user's program: those
-// of Run::replica(), and the averaged values of a model that takes local steps (local_steps.h).
+// Lends a worker's *replicas*, which are its own copies of the model, to the averaging scheme. They
+// are arrays of the user's program: those declared with Run::replica(), or the parameters of a
+// model that takes local steps (local_steps.h).
 //
 // The scheme works directly on the program's arrays, so that a dense model needs no second copy.
 // It may touch them only while the program waits in one of three calls:
@@ -9,13 +10,13 @@
 //   average()         in a collective operation: replaces the replicas by their exact mean
 //
 // When a node fails, leaves or joins, a new *generation* begins (generation.h) while the program
-// may be computing. The scheme is therefore suspended until the next average(), which also gives
-// the model to workers that have joined. A program with Run::replica() calls that as soon as it
-// can; see resume_exchanges(). What a node has learnt since its last exchange is lost if it fails
-// or leaves.
+// may be computing. The new scheme cannot read the arrays then, so it is suspended until the next
+// average(), which also gives the model to workers that have joined. With Run::replica(),
+// resume_exchanges() calls average() at the first opportunity. What a node has learnt since its
+// last exchange is lost if it fails or leaves.
 //
-// For checkpoints and saved models, each replica of Run::replica() has a table, into which every
-// node copies its part of the mean.
+// For checkpoints and saved models, each replica of Run::replica() also has a table on the
+// parameter server. Every node copies the mean into those of its rows that the node owns.
 #pragma once
 
 #include <cstdint>
@@ -38,29 +39,33 @@ class ProgramReplicas {
            (!declared_.exact_steps() || position_.counters.steps_are_local);
   }
 
-  // Called when the program first needs the job.
+  // Called at the program's first call that involves other nodes.
   void start(WorkerGeneration& generation);
 
   // The following functions do nothing unless are_in_use().
 
   // For Run::replica(): if the scheme is suspended, waits for all workers and calls average().
-  void resume_exchanges(WorkerGeneration& generation);
+  // Returns whether it has done so.
+  bool resume_exchanges(WorkerGeneration& generation);
   void step(WorkerGeneration& generation, uint64_t examples);
-  // These two are collective. average() must follow end_exchanges() and a sum over all workers. It
-  // returns whether any worker's replicas have changed since the last call.
+  // All workers call these two, in this order. average() returns whether any worker's replicas have
+  // changed since its last call.
   void end_exchanges(WorkerGeneration& generation);
   bool average(WorkerGeneration& generation);
   // Collective: averages the replicas, and copies them into their tables.
   void prepare_saving(WorkerGeneration& generation);
 
-  // A process that is catching up with the job replays the program with the job's current model.
-  // This undoes what the program has changed in it meanwhile, because the model includes that.
+  // A process that joins or resumes runs the program from its start, but already has the job's
+  // current model. This reverts what that replay has written to the replicas, because it would
+  // otherwise be applied twice.
   void undo_replayed_changes();
 
  private:
-  // Posts a call during which the scheme may change the replicas. Returns how long it took.
+  // Hands `call` to the scheme, which may change the replicas until it is done. Returns how long
+  // that took.
   Duration lend(WorkerGeneration& generation, AverageCall& call);
-  void remember_for_replay(WorkerGeneration& generation);
+  // Keeps the values for undo_replayed_changes(), until the program has reached that operation.
+  void remember_until(uint32_t pass);
   uint64_t hash() const;
   void copy_to_table(const DeclaredReplica& replica, const TableSet& tables) const;
 

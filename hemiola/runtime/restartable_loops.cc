@@ -55,6 +55,7 @@ std::optional<LoopState> RestartableLoops::restore(WorkerGeneration& generation,
     position_.records.push_back(std::move(record));
   }
   if (!is_inner_loop(loop)) records_in_points_ = position_.records.size();
+  operations_.after_jump(generation);
   return state;
 }
 

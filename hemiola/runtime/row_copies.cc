@@ -547,6 +547,11 @@ void RowCopies::show_replicas(WorkerGeneration& generation) {
   }
 }
 
+void RowCopies::discard_replica_changes(WorkerGeneration& generation) {
+  for (Replica& replica : replicas_) replica.taken = true;
+  show_replicas(generation);
+}
+
 void RowCopies::end_generation() {
   for (Replica& replica : replicas_) {
     if (replica.shown)

@@ -90,6 +90,8 @@ class RowCopies {
   void take_changes_for_step(WorkerGeneration& generation);
   // Writes the engine's values into the replicas whose changes were taken.
   void show_replicas(WorkerGeneration& generation);
+  // Does so without taking the program's changes, because the job's values include them.
+  void discard_replica_changes(WorkerGeneration& generation);
   // The engine's rows are about to be replaced: remembers what the replicas were last given.
   void end_generation();
 

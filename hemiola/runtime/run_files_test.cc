@@ -99,6 +99,25 @@ TEST(RunFiles, Replicas_are_part_of_checkpoints_and_of_the_model) {
   }
 }
 
+TEST(RunFiles, A_resumed_run_does_not_repeat_an_edit_of_a_replica_before_its_loop) {
+  for (const char* scheme : {"ssp(3)", "gossip"}) {
+    const test::TempFolder folder;
+    Config config = in_folder(folder, {.nodes = 2, .scheme = scheme});
+    for (const int epochs : {2, 4}) {
+      simulate(config, [&](hemiola::Run& run) {
+        std::vector<float> x(1);
+        run.replica("x", x);
+        run.barrier();
+        x[0] += 100;
+        for ([[maybe_unused]] const int epoch : run.epochs(epochs)) run.step();
+        EXPECT_EQ(x[0], 100) << scheme;
+        run.finish();
+      });
+      config = resuming(config);
+    }
+  }
+}
+
 TEST(RunFiles, A_finished_run_resumes_with_more_equally_many_or_fewer_epochs) {
   const test::TempFolder folder;
   Config config = in_folder(folder, {.nodes = 2});

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <limits>
 #include <numeric>
 
 #include "hemiola/core/random.h"
@@ -104,6 +105,42 @@ TEST(UserProgram, Tables_stay_on_the_parameter_server_while_a_replica_is_average
       });
     }
   }
+}
+
+TEST(UserProgram, An_edit_of_a_replica_counts_once_although_a_new_process_replays_it) {
+  for (const char* scheme : {"gossip", "diloco(2)"}) {
+    for (int tenths = 1; tenths < 12; ++tenths) {
+      const Simulation faults{.ns_per_example = 1e6,
+                              .kills = {{1, tenths * 0.1}},
+                              .restarts = {{1, tenths * 0.1 + 0.03}}};
+      simulate(silent({.nodes = 3, .scheme = scheme, .simulation = faults}),
+               [&](hemiola::Run& run) {
+                 std::vector<float> x(1);
+                 run.replica("x", x);
+                 for ([[maybe_unused]] const int epoch : run.epochs(20)) {
+                   x[0] += 100;
+                   run.barrier();
+                   run.step(100);
+                   run.step(1);
+                 }
+                 EXPECT_NEAR(x[0], 2000, 1) << scheme << ", " << tenths;
+                 run.finish();
+               });
+    }
+  }
+}
+
+TEST(UserProgram, Statistics_that_are_constant_stay_as_they_are) {
+  simulate(silent({.nodes = 3, .workers = 2, .scheme = "gossip"}), [](hemiola::Run& run) {
+    const std::vector<float> initial = {0, std::numeric_limits<float>::lowest(), 0.1f};
+    std::vector<float> x = initial;
+    run.replica("x", x, 2);
+    run.barrier();
+    x[0] = static_cast<float>(run.id());
+    run.barrier();
+    EXPECT_EQ(x, (std::vector<float>{2.5f, initial[1], initial[2]}));
+    run.finish();
+  });
 }
 
 // A node that is killed very early is started again, in time for the start or to join afterwards.

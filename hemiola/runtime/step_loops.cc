@@ -55,12 +55,14 @@ StepLoops::StepLoops(ExactModel model, const SyncOptions& sync, WorkerSlot& slot
     require_outside_step("a collective operation");
     meet(generation);
   };
-  operations.tally = {.own = [this] { return is_local() ? local_.tally() : std::vector<double>(); },
-                      .settle =
-                          [this](std::span<const double> sums) {
-                            local_.settle_tally(
-                                sums, position_.epoch ? &position_.records.back() : nullptr);
-                          }};
+  operations.tally = {
+      .own = [this] { return is_local() ? local_.tally() : std::vector<double>(); },
+      .settle =
+          [this](std::span<const double> sums) {
+            // A program that has left its loops with `break` is no longer in the epoch.
+            const bool has_record = std::exchange(has_stepped_in_epoch_, false) || position_.epoch;
+            local_.settle_tally(sums, has_record ? &position_.records.back() : nullptr);
+          }};
   position.after_replay = [this] { load_state_if_reached(); };
   files.program_state = [this] {
     StateNote note = note_of_position();
@@ -220,7 +222,11 @@ std::optional<uint64_t> StepLoops::first_step(Cursor& loop, uint64_t count) {
   bool was_left = false;
   slot_.until_done([&](WorkerGeneration& generation) {
     const auto restored = loops_.restore(generation, loop.id);
-    if (!restored) return extend_resumed_run(generation);
+    if (!restored) {
+      // The program may have changed its model since the last loop, and the scheme must know that.
+      if (is_local()) position_.counters.pause_is_due = true;
+      return extend_resumed_run(generation);
+    }
     loop.index = restored->iteration;
     was_left = restored->left;
     skipped_a_break_ = restored->left && restored->iteration < restored->count;
@@ -372,6 +378,7 @@ std::optional<uint32_t> StepLoops::next_local_micro_batch() {
   computing_ = local_.next(upcoming_);
   if (computing_) return computing_;
   end_step(local_.end(outcome_));
+  has_stepped_in_epoch_ = position_.epoch.has_value();
   slot_.try_once([&](WorkerGeneration& generation) { report_progress(generation); });
   return std::nullopt;
 }

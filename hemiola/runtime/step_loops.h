@@ -141,6 +141,7 @@ class StepLoops {
   RunFiles& files_;
   ProgramReplicas& replicas_;
   LocalSteps local_;
+  bool has_stepped_in_epoch_ = false;  // since the tallies of local steps were last added up
 };
 
 }  // namespace hemiola::runtime

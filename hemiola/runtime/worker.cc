@@ -37,17 +37,17 @@ Worker::Worker(const NodeSetup& node_setup, uint32_t worker_id, WorkerHost host)
     : setup(node_setup),
       id(worker_id),
       declared(setup.engine()),
-      slot([this] {
-        declared.close();
-        host_.has_declared();
-        // The replicas start from the checkpoint, or from the state of the running job.
-        slot.until_done([this](WorkerGeneration& generation) {
-          rows.take_changes(generation);
-          rows.show_replicas(generation);
-          replicas.start(generation);
-          if (steps) steps->fetch_state(generation);
-        });
-      }),
+      slot([this] { declared.close(); },
+           [this] {
+             host_.has_declared();
+             // The replicas start from the checkpoint, or from the state of the running job.
+             slot.until_done([this](WorkerGeneration& generation) {
+               rows.take_changes(generation);
+               rows.show_replicas(generation);
+               replicas.start(generation);
+               if (steps) steps->fetch_state(generation);
+             });
+           }),
       rows(setup.engine(), id, declared, slot, position,
            [this](WorkerGeneration& generation) { withdraw(generation); }),
       replicas(declared, position),
@@ -127,6 +127,10 @@ Result Worker::finish() {
   operations.require_outside_blocks("finish()");
   Result outcome{.took_part = false};
   try {
+    // This adds the loss of the last local steps to the record that is reported next.
+    if (position.counters.steps_are_local) {
+      operations.run({.name = "the end of local steps", .may_stop = false});
+    }
     slot.until_done([&](WorkerGeneration& generation) {
       const History::Counts history = generation.log().history().counts();
       outcome = {position.counters.last_pass_ended, history.lost, history.joined,

@@ -14,8 +14,8 @@ constexpr size_t kProgramStackBytes = size_t{8} << 20;
 
 }  // namespace
 
-WorkerSlot::WorkerSlot(std::function<void()> before_first_attempt)
-    : before_first_attempt_(std::move(before_first_attempt)) {}
+WorkerSlot::WorkerSlot(std::function<void()> check, std::function<void()> before_first_attempt)
+    : check_(std::move(check)), before_first_attempt_(std::move(before_first_attempt)) {}
 
 WorkerSlot::~WorkerSlot() = default;
 
@@ -30,7 +30,11 @@ WorkerGeneration& WorkerSlot::wait_for_generation(std::unique_lock<std::mutex>& 
 
 bool WorkerSlot::try_once(const Attempt& attempt) {
   if (in_use_) return attempt(*in_use_), true;
-  if (!std::exchange(used_, true)) before_first_attempt_();
+  if (!used_) {
+    check_();
+    used_ = true;
+    before_first_attempt_();
+  }
   std::unique_lock lock(mutex_, std::defer_lock);
   struct Use {
     WorkerGeneration*& in_use;

@@ -42,8 +42,9 @@ class WorkerSlot {
  public:
   using Attempt = std::function<void(WorkerGeneration&)>;
 
-  // The program's side calls `before_first_attempt` once, when the program first needs the job.
-  explicit WorkerSlot(std::function<void()> before_first_attempt);
+  // When the program first needs the job, its side calls `check` and then `before_first_attempt`.
+  // If `check` throws, the slot stays unused.
+  WorkerSlot(std::function<void()> check, std::function<void()> before_first_attempt);
   ~WorkerSlot();
 
   // The program's side.
@@ -74,7 +75,7 @@ class WorkerSlot {
  private:
   WorkerGeneration& wait_for_generation(std::unique_lock<std::mutex>& lock);
 
-  const std::function<void()> before_first_attempt_;
+  const std::function<void()> check_, before_first_attempt_;
   bool used_ = false;
   WorkerGeneration* in_use_ = nullptr;  // during an attempt
   std::unique_ptr<sim::Fiber> fiber_;

@@ -7,13 +7,13 @@
 //
 // Each node reports when it begins a step. When the first node begins step s, the planner decides
 // the shares of step s + kLookAhead, so a node knows its work in time although messages take long.
-// The micro-batches are divided equally, except that a node with a backlog gets none. What is left
-// over goes to the nodes that are furthest ahead. No speed is measured, and on equal machines every
-// step is divided alike.
+// The micro-batches are divided equally, except that a node gets none while it has kMaxBacklog
+// shares that it has not begun. Its part, and the remainder of the division, go to the nodes that
+// are furthest ahead. No speed is measured, and on equal machines every step is divided alike.
 //
-// The planner also chooses the steps after which all programs *pause* for a collective operation,
-// in which they average their models, write a checkpoint, or give their state to a new node. It can
-// do so because no program passes a step before that step is planned.
+// The planner also chooses the steps after which the training programs of all nodes *pause* for a
+// collective operation, in which they average their models, write a checkpoint, or give their state
+// to a new node. It can do so because no program passes a step before that step is planned.
 //
 // Invariants:
 // - Each step is planned once, and its shares cover each micro-batch once. A planner that takes
@@ -36,12 +36,12 @@ namespace hemiola::steps {
 class LocalPlanner {
  public:
   static constexpr uint64_t kLookAhead = 2;
-  // A node gets no share while it has this many that it has not begun.
+  // A node gets no share while it has this many shares that it has not begun.
   static constexpr size_t kMaxBacklog = kLookAhead + 2;
 
   using Plans = std::vector<std::pair<NodeId, LocalStepPlan>>;
 
-  // `planning` is the furthest that any node knows of.
+  // `planning` says how far steps have been planned already, as far as any node knows.
   LocalPlanner(uint32_t nodes, LocalPlanning planning) : nodes_(nodes), planning_(planning) {}
 
   // A node that lacks the model will start at a later step, so it gets no shares.

@@ -168,3 +168,14 @@ def test_a_replica_next_to_a_table_moves_by_the_mean_of_the_changes():
     """)
     assert Job(script, nodes=2).wait() == 0
     assert (hemiola.load("train").table("net").pull([0, 1]).ravel()[:300] == 9).all()
+
+
+def test_declarations_that_are_refused_at_the_first_call_end_the_job():
+    script = write_script("""
+        import hemiola
+        run = hemiola.join(scheme="diloco")
+        run.table("t")
+        run.barrier()
+    """)
+    job = Job(script, nodes=2)
+    assert job.wait() == 1 and "without a replica" in job.output

@@ -37,18 +37,39 @@ def small_problem():
     return model, torch.optim.SGD(model.parameters(), lr=0.1), data
 
 
-def train(scheme, **options):
-    model, optimizer, data = small_problem()
-    with hemiola.torch.join(model, optimizer, scheme=scheme, quiet=True, **options) as run:
+def train(scheme):
+    _, _, data = small_problem()
+    model = nn.ModuleList([nn.Linear(2, 1), nn.Embedding(2, 1, sparse=True)])
+    optimizer = torch.optim.SGD(model.parameters(), lr=0.1)
+    with hemiola.torch.join(model, optimizer, scheme=scheme, quiet=True) as run:
         for step in run.loader(data, batch_size=12, micro_batch_size=5):
             for x, y in step:
-                nn.functional.mse_loss(model(x), y).backward()
+                nn.functional.mse_loss(model[0](x) + model[1]((x[:, 0] > 0).long()), y).backward()
             optimizer.step()
     return torch.cat([parameter.detach().ravel() for parameter in model.parameters()])
 
 
 def test_alone_a_local_step_has_the_gradient_of_the_whole_batch():
     torch.testing.assert_close(train("gossip"), train("exact"))
+
+
+def test_diloco_does_not_amplify_weights_that_are_loaded_and_a_break_keeps_the_loss():
+    model, _, data = small_problem()
+    model.register_buffer("offset", torch.tensor(1700000001.5, dtype=torch.float64))
+    optimizer = torch.optim.SGD(model.parameters(), lr=0)
+    with hemiola.torch.join(model, optimizer, scheme="diloco(2)", quiet=True) as run:
+        for epoch in run.epochs(2):
+            nn.init.constant_(model[0].weight, epoch)
+            for step in run.loader(data, batch_size=5):
+                for x, _ in step:
+                    model(x).sum().backward()
+                    step.record(3)
+                if step.number == 17:
+                    break
+            if epoch == 1:
+                break
+    assert (model[0].weight == 1).all() and model.offset == 1700000001.5
+    assert (run.history[-1]["samples"], run.history[-1]["loss"]) == (40, 3)
 
 
 def test_a_parameter_that_is_no_longer_averaged_is_noticed():

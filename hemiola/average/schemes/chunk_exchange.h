@@ -1,10 +1,11 @@
 // One worker's side of a symmetric exchange of values with one or more partners, chunk by chunk.
 //
 // Sending a whole model as one message would need several copies of it, and messages have a maximum
-// size. The worker therefore reads a chunk from its values only when the window (Chunking) allows,
-// and keeps what it has sent until the same chunk of every partner has arrived. It then *mixes* the
-// chunk, which adds weight * (theirs - sent) for each partner, and sends the chunk that is a window
-// further on. With a codec, the public copies of link_copies.h take the place of both vectors.
+// size. The worker therefore keeps only a *window* of chunks in flight (see Chunking). It remembers
+// what it has sent of a chunk until the same chunk of every partner has arrived. It then *mixes*
+// the chunk, which adds weight * (theirs - sent) for each partner, and sends the chunk that is a
+// window further on. With compression, `theirs` and `sent` are the approximations of each side's
+// values that both ends hold (link_copies.h).
 //
 // Invariants:
 // - If both ends of a link use the same weight, one gains exactly what the other loses, whatever
@@ -27,7 +28,7 @@ class ChunkExchange {
                 uint32_t round = 0)
       : replica_group_(replica_group), links_(links), self_(self), round_(round) {}
 
-  // Makes the worker a partner, and sends it only the first chunk, as a message of this kind.
+  // Adds `partner` to the exchange, and sends it only the first chunk, as a message of this kind.
   void begin(WorkerId partner, float weight, Kind kind, Outbox& out);
   // Sends all partners the chunks that the window allows, as Kind::mix.
   void send_window(Outbox& out);
@@ -38,7 +39,7 @@ class ChunkExchange {
   // the exchange is complete. REQUIRES: begin() has been called for every partner.
   bool mix(Outbox& out);
 
-  // Whether the exchange cannot continue without another chunk of this worker.
+  // Whether the exchange cannot continue without another chunk from `partner`.
   bool waits_for(WorkerId partner) const;
 
  private:

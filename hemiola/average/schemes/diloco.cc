@@ -53,6 +53,13 @@ void Diloco::stepped(WorkerId worker, Instant now, Outbox& out) {
 
 void Diloco::became_idle(WorkerId, Instant now, Outbox& out) { advance(now, out); }
 
+// The program may have set its weights on purpose, for example to those of an earlier epoch. As a
+// change in the next round, the momentum would amplify that.
+void Diloco::continue_from_mean() {
+  std::ranges::copy(replica_group_.values(members_[0].id), shared_.begin());
+  for (Member& m : members_) m.examples = 0;
+}
+
 void Diloco::advance(Instant now, Outbox& out) {
   if (!last_opened_) last_opened_ = now;
   for (Member& m : members_) {

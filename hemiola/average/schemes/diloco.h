@@ -1,9 +1,9 @@
 // The scheme diloco(H): local steps with an outer optimiser, for slow links and unequal machines.
 //
-// All nodes have the same *shared model*. Each worker trains its own copy (its replica), and in a
-// *round* sends its *change*, which is its replica minus the shared model. The weighted mean of the
-// changes is the gradient for one step of Nesterov momentum on the shared model (Douillard et al.:
-// DiLoCo, 2023). Three things make that fit real machines:
+// All nodes have the same *shared model*. Each of a node's workers trains its own copy (its
+// replica), and in a *round* sends its *change*, which is its replica minus the shared model. The
+// weighted mean of the changes is the direction of one step of Nesterov momentum on the shared
+// model (Douillard et al.: DiLoCo, 2023). Three things make that fit real machines:
 //
 // - Nobody waits for a slow worker. A round opens when the fastest worker has taken H steps. Each
 //   other worker contributes when its current step ends, however few steps it has taken, and its
@@ -14,10 +14,14 @@
 //   only if the next round is due before the last one is complete.
 // - Changes are compressed, by default to 4 bits.
 //
-// To apply a chunk, a worker adds the shared model's step and subtracts the change as the others
-// have decoded it. Its replica thus keeps the steps that it has made since it contributed, and also
-// the error of the compression, which becomes a part of its next change. That is error feedback
-// without a buffer. The memory is the shared model, the momentum, and the compressed chunks.
+// When the mean of a chunk has arrived, a worker computes
+//
+//   replica += update of the shared model - decode(the change that this worker has sent)
+//
+// Its replica thus keeps the steps that it has made since it contributed, and also the error of the
+// compression, which becomes a part of its next change. Workers therefore have error feedback
+// without a buffer. A node stores the shared model, the momentum, the compressed chunks of a round,
+// and the error of compressing the means that it computes.
 //
 // The messages of a round are `begin_round`, from the node that opens it to all others;
 // `chunk_part`, a chunk of a worker's change, to the node that owns the chunk; and `chunk_mean`,
@@ -26,8 +30,10 @@
 // Invariants:
 // - After the same rounds, the shared model and the momentum have the same bits on all nodes.
 // - The momentum is applied once in a round, however many workers contribute.
-// - A worker loses progress only if one of its steps lasts from the arrival of a round's result
-//   until the next round goes ahead without it. It then continues from the shared model.
+// - A worker loses progress only if a single step of it is so long that it has not applied the
+// result
+//   of one round when the next goes ahead without it. Its replica is then reset to the shared
+//   model.
 #pragma once
 
 #include <map>
@@ -50,6 +56,7 @@ class Diloco final : public Strategy {
   void became_idle(WorkerId worker, Instant now, Outbox& out) override;
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
   void on_timer(uint64_t tag, Instant now, Outbox& out) override;
+  void continue_from_mean() override;
   bool exchanges_complete(WorkerId) const override { return !is_open_; }
   bool all_exchanges_complete() const override { return !is_open_; }
   std::string waits_for(WorkerId) const override { return "the chunks of the last round"; }
@@ -91,7 +98,8 @@ class Diloco final : public Strategy {
   // Does everything that is possible now for the workers that are not computing.
   void advance(Instant now, Outbox& out);
   void open_round(Instant now, Outbox& out);
-  // With the weight 0, the parts have no values, and the replica is not touched.
+  // A worker that misses the round has the weight 0. Its parts are empty, and its replica is not
+  // touched.
   void contribute(Member& m, double weight, Outbox& out);
   void send_next_part(Member& m, NodeId owner, Outbox& out);
   void apply_means(Member& m);

@@ -29,7 +29,10 @@ MeanInPlace::MeanInPlace(ReplicaSet& replicas, bool membership_changed)
       of_values_(reduction_for(replicas, kLaneOfMean, replicas.values())),
       of_statistics_(reduction_for(replicas, kLaneOfStatistics, count_statistics(replicas))),
       of_momentum_(reduction_for(replicas, kLaneOfOuterMomentum, replicas.values())),
-      statistics_(count_statistics(replicas)) {}
+      statistics_(count_statistics(replicas)) {
+  // Statistics include constants, such as an attention mask that is filled with the lowest float.
+  of_statistics_.use_double_precision();
+}
 
 bool MeanInPlace::begin(std::vector<Part> parts, bool are_equal, Outbox& out) {
   parts_ = std::move(parts);
@@ -53,19 +56,22 @@ void MeanInPlace::begin_values(Outbox& out) {
 }
 
 void MeanInPlace::begin_statistics(Outbox& out) {
-  std::ranges::fill(statistics_, 0.0f);
+  std::vector<double> sums(statistics_.size());
   double models = 0;
   for (const auto& [replica, has_model] : parts_) {
     if (!has_model) continue;
-    float* sum = statistics_.data();
+    size_t at = 0;
     for (const std::span<float> array : replica->statistics()) {
-      vec().add(sum, array.data(), array.size());
-      sum += array.size();
+      for (const float value : array) sums[at++] += value;
     }
     ++models;
   }
+  // A node contributes the mean of its workers, because their sum may not fit into a float.
+  for (size_t i = 0; i < sums.size(); ++i) {
+    statistics_[i] = static_cast<float>(sums[i] / std::max(models, 1.0));
+  }
   require_finite(statistics_);
-  of_statistics_.begin(statistics_, models, out);
+  of_statistics_.begin(statistics_, models > 0 ? 1 : 0, out);
 }
 
 void MeanInPlace::begin_momentum(Outbox& out) {

@@ -240,7 +240,15 @@ Bytes Reduction::mean(const ChunkHead& head, const Gathered& gathered, double ow
   MutableBytes body(sizeof head + chunk.count * sizeof(float));
   std::memcpy(body.data(), &head, sizeof head);
   auto* mean = reinterpret_cast<float*>(body.data() + sizeof head);
-  write_mean(parts, static_cast<float>(1 / head.weight), mean, own, chunk.count);
+  if (uses_doubles_) {
+    for (size_t i = 0; i < chunk.count; ++i) {
+      double sum = 0;
+      for (const float* part : parts) sum += part[i];
+      mean[i] = own[i] = static_cast<float>(sum / head.weight);
+    }
+  } else {
+    write_mean(parts, static_cast<float>(1 / head.weight), mean, own, chunk.count);
+  }
   return std::move(body).freeze();
 }
 

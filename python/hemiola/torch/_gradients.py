@@ -93,7 +93,9 @@ class MeanGradients:
 
     def __init__(self, parameters: Sequence[torch.Tensor]) -> None:
         self._parameters = parameters
-        self._means: list[torch.Tensor | None] = [None] * len(parameters)
+        self._dense: list[torch.Tensor | None] = [None] * len(parameters)  # means so far
+        # Adding sparse gradients one by one would copy their sum each time.
+        self._sparse: list[list[tuple[torch.Tensor, float]]] = [[] for _ in parameters]
         self._weight = 0.0
         self.assign()
 
@@ -104,17 +106,29 @@ class MeanGradients:
             gradient, parameter.grad = parameter.grad, None
             if weight == 0:
                 continue
-            part, mean = weight / self._weight, self._means[number]
-            if mean is not None:
-                mean = mean * (1 - part)
-                self._means[number] = mean if gradient is None else mean.add_(gradient, alpha=part)
+            if gradient is not None and gradient.is_sparse:
+                self._sparse[number].append((gradient, weight))
+                gradient = None
+            part, mean = weight / self._weight, self._dense[number]
+            if mean is not None and gradient is not None:
+                mean.lerp_(gradient, part)
+            elif mean is not None:
+                mean.mul_(1 - part)
             elif gradient is not None:
-                self._means[number] = gradient if part == 1 else gradient * part
+                self._dense[number] = gradient if part == 1 else gradient.mul_(part)
 
     @property
     def exist(self) -> bool:
-        return any(mean is not None for mean in self._means)
+        return any(mean is not None for mean in self._dense) or any(self._sparse)
 
     def assign(self) -> None:
-        for parameter, mean in zip(self._parameters, self._means):
+        """Puts the mean into `.grad`."""
+        for parameter, mean, sparse in zip(self._parameters, self._dense, self._sparse):
+            if sparse:
+                rows = torch.sparse_coo_tensor(
+                    torch.cat([gradient._indices() for gradient, _ in sparse], dim=1),
+                    torch.cat([gradient._values() * (weight / self._weight)
+                               for gradient, weight in sparse]),
+                    parameter.shape, check_invariants=False)
+                mean = rows if mean is None else mean + rows
             parameter.grad = mean

@@ -1,9 +1,11 @@
 """Keeps the trained parameters of a model in one array, on which the engine can average them.
 
 Tensors of float32 on the CPU are moved into that array, so the optimizer and the engine work in the
-same memory. Any other tensor has a *mirror* there, and is copied before and after the engine uses
-the array. Floating-point buffers, such as the running statistics of BatchNorm, follow the
-parameters. Frozen parameters stay where they are and are never sent.
+same memory. With `allows_mirrors`, any other tensor has a *mirror* there, which is a copy in
+float32 that is exchanged with the tensor before and after the engine uses the array.
+Floating-point buffers, such as the running statistics of BatchNorm, are stored after the
+parameters, unless they have values that are not finite, as attention masks do. Frozen parameters
+stay where they are and are never sent.
 """
 
 import math
@@ -15,9 +17,9 @@ import torch
 from .._core import Error
 from .._exact_steps import AveragedValues
 
-NAME = "dense"  # of the replica of a model with embeddings, in settings and saved models
+NAME = "dense"  # how settings and saved models call the parameters that are not embeddings
 _ALIGNMENT = 16  # floats in a cache line
-_OFFSET, _SIZE = "offset of ", "size of "  # begin the names of the facts in a manifest
+_OFFSET, _SIZE = "offset of ", "size of "  # prefixes of keys in a saved model's metadata
 
 
 def persistent_buffers(model: torch.nn.Module) -> dict[str, torch.Tensor]:
@@ -62,7 +64,7 @@ class Replica:
         memory = np.zeros(size + _ALIGNMENT, np.float32)
         start = -memory.ctypes.data // memory.itemsize % _ALIGNMENT
         self.values = memory[start:start + size]
-        # Each has a storage of its own, so that saving the model does not take them for tied.
+        # Each view has its own storage, so that saving does not mistake them for tied weights.
         self._views = {name: torch.from_numpy(self.values[offset:offset + tensor.numel()])
                        .view(tensor.shape)
                        for (name, tensor), offset in zip(self.tensors.items(),
@@ -109,8 +111,8 @@ class Replica:
         for name, parameter in current.items():
             if parameter.requires_grad and parameter.numel() and name not in self.parameters:
                 raise Error(f"the parameter '{name}' was frozen or missing at join(), so the nodes "
-                            "do not average it; let it require a gradient then, and freeze it "
-                            "afterwards")
+                            "do not average it; set requires_grad before join(), and freeze it "
+                            "after join()")
         current |= self._model.named_buffers()
         for name, tensor in self.tensors.items():
             memory = tensor if name in self._mirrored else self._views[name]
@@ -124,7 +126,11 @@ class Replica:
 
     def _read_mirrors(self) -> None:
         for name in self._mirrored:
-            self.tensors[name].data.copy_(self._views[name])
+            tensor, values = self.tensors[name].data, self._views[name]
+            if tensor.dtype == torch.float64:  # what the engine has not changed keeps its precision
+                values = values.to(tensor.device)
+                values = torch.where(values == tensor.float(), tensor, values.double())
+            tensor.copy_(values)
 
 
 @torch.no_grad()
