@@ -114,7 +114,7 @@ void require_valid_optimizer(const DeclaredTable& table) {
         spec.name, optimizer_text(optimizer)));
   }
   const uint64_t length =
-      spec.values() + optimizer.state_length(spec.values()) + (table.growth.any() ? 1 : 0);
+      spec.values() + optimizer.state_length(spec.values()) + table.growth.columns();
   if (spec.row_length != length) {
     throw Error(fmt::format("`{}` has {} values and an optimizer, so its row_length must be {}",
                             spec.name, spec.values(), length));
@@ -180,7 +180,7 @@ TableId Declarations::add_table(const std::string& name, const TableShape& shape
       shape.exact && config_.survives() ? 2 * config_.max_nodes() * config_.cluster.workers : 0;
   const auto rows = static_cast<uint32_t>(shape.rows);
   const GrowthLimits growth = growth_limits_of(name, shape, config_.sync);
-  const uint64_t hidden = stamps + shape.optimizer.state_length(shape.dim) + (growth.any() ? 1 : 0);
+  const uint64_t hidden = stamps + shape.optimizer.state_length(shape.dim) + growth.columns();
   DeclaredTable table{.spec = {name, rows, static_cast<uint32_t>(length + hidden),
                                static_cast<uint32_t>(shape.dim), shape.init.rule, shape.optimizer},
                       .length = static_cast<uint32_t>(length),
@@ -364,9 +364,8 @@ std::vector<TableSpec> Declarations::specs() const {
 JobData Declarations::job_data() const {
   JobData data{{}, description_.data_digest};
   for (const DeclaredTable& table : tables_) {
-    const uint32_t stamps = table.exact          ? table.spec.row_length - table.length
-                            : table.growth.any() ? 1
-                                                 : 0;
+    const uint32_t stamps =
+        table.exact ? table.spec.row_length - table.length : table.growth.columns();
     data.tables.push_back(
         {table.spec, table.details.kinds, table.details.names, table.exact, stamps});
   }

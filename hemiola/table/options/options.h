@@ -53,6 +53,8 @@ struct GrowthLimits {
   uint64_t expire_after = 0;  // steps without an update, after which a row may go; 0: never
 
   bool any() const { return admit_after > 1 || expire_after > 0; }
+  // The floats that the limits add to the end of each row (store/row_format.h).
+  uint32_t columns() const { return any() ? 1 : 0; }
 };
 
 struct TableOptions {
