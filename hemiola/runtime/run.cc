@@ -67,9 +67,9 @@ Run::~Run() {
 }
 
 Table Run::table(const std::string& name, const TableShape& shape) {
-  const bool counts_steps = worker_.declared.expires_rows();
+  const bool has_registered_expiry = worker_.declared.expires_rows();
   const TableId id = worker_.declared.add_table(name, shape);
-  if (shape.expire_after > 0 && !counts_steps)
+  if (shape.expire_after > 0 && !has_registered_expiry)
     state("steps for expire_after", worker_.expiry.progress);
   register_optimizer(*this, worker_, id);
   return {worker_.rows, id};
