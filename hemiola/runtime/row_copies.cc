@@ -20,14 +20,14 @@ constexpr size_t kLine = 16;  // floats in a cache line
 constexpr size_t kAhead = 4;
 constexpr uint32_t kLongestLead = (1U << 30) - 1;  // steps; clocks have 31 bits
 
-void check_keys(const TableSpec& spec, const Keys& keys) {
+void check_keys(const TableSpec& spec, std::span<const Key> keys) {
   if (spec.sparse()) return;
   const uint64_t last = spec.rows - 1;
   uint64_t signs = 0;  // this loop has no branch, so the compiler vectorises it
-  for (const Key key : keys.all) signs |= key.value | (last - key.value);
+  for (const Key key : keys) signs |= key.value | (last - key.value);
   if (signs >> 63 == 0) return;
   throw Error(fmt::format("table `{}` has no row {}: its keys are 0 to {}", spec.name,
-                          static_cast<int64_t>(std::ranges::max(keys.all).value), last));
+                          static_cast<int64_t>(std::ranges::max(keys).value), last));
 }
 
 void prefetch_row_ahead(std::span<float* const> rows, size_t i, size_t length) {
@@ -107,10 +107,9 @@ void RowCopies::read(Parameters& from, TableId table, std::span<const Key> keys,
 
 // The mean of the replicas has no optimizer state, so that comes from this worker's own replica.
 void RowCopies::read_for_program(WorkerGeneration& generation, TableId table,
-                                 std::span<const Key> keys, std::span<float> into,
-                                 table::ReadKind kind) {
+                                 std::span<const Key> keys, std::span<float> into) {
   if (keys.empty()) return;
-  if (Client* client = client_of(generation)) return client->pull(table, keys, into, kind);
+  if (Client* client = client_of(generation)) return client->pull(table, keys, into);
   read(for_reading(generation), table, keys, into);
   const size_t length = declared_.table(table).length, dim = declared_.table(table).spec.values();
   if (!declared_.averages_tables() || position_.changed || dim == length) return;
@@ -150,10 +149,11 @@ std::shared_ptr<RowCopies::Copies> RowCopies::free_copies(WorkerGeneration& gene
 }
 
 std::span<const Key> RowCopies::make_room(WorkerGeneration& generation, TableId table,
-                                          const Keys& keys, bool with_base, Copies& copies) {
+                                          std::span<const Key> keys, bool with_base,
+                                          Copies& copies) {
   Client* const client = client_of(generation);
   table::DistinctKeys& distinct = client ? client->distinct_keys(table) : distinct_;
-  distinct.find(keys.all);
+  distinct.find(keys);
   copies.places.assign(distinct.places().begin(), distinct.places().end());
   const size_t floats = distinct.keys().size() * declared_.table(table).length;
   auto& memory = copies.memory;
@@ -174,14 +174,55 @@ RowsOf<Float> RowCopies::view_of(TableId table, std::shared_ptr<Copies> copies) 
   return view;
 }
 
-template <class Float>
-RowsOf<Float> RowCopies::take(TableId table, const Keys& keys, table::ReadKind kind) {
-  constexpr bool kEdits = !std::is_const_v<Float>;
+void RowCopies::check_parts(std::span<const Part> parts) const {
+  std::vector<bool> is_named(declared_.tables().size());
+  for (const Part& part : parts) {
+    const TableSpec& spec = declared_.table(part.table).spec;
+    if (is_named[part.table.value]) {
+      throw Error(
+          fmt::format("table `{}` occurs twice in one call; join its lists of keys", spec.name));
+    }
+    is_named[part.table.value] = true;
+    check_keys(spec, part.keys);
+  }
+}
+
+std::vector<Pulled> RowCopies::pull(std::span<const Part> parts, table::ReadKind kind) {
+  check_parts(parts);
+  std::vector<Pulled> pulled;
+  slot_.until_done([&](WorkerGeneration& generation) {
+    require_trustworthy_reads(generation);
+    Client* const client = client_of(generation);
+    reads_.clear();
+    pulled.clear();
+    for (const Part& part : parts) {
+      const auto copies = free_copies(generation, part.table);
+      const auto distinct = make_room(generation, part.table, part.keys, false, *copies);
+      reads_.push_back({part.table, distinct, copies->values});
+      if (!client) read_for_program(generation, part.table, distinct, copies->values);
+      pulled.push_back(view_of<const float>(part.table, copies));
+    }
+    if (client) client->pull(reads_, kind);
+  });
+  return pulled;
+}
+
+void RowCopies::check_edit(TableId table) const {
+  const DeclaredTable& declared = declared_.table(table);
+  if (!declared.exact && declared.spec.optimizer.adds() && !declared.growth.any()) return;
+  throw Error(fmt::format("`{}` {}: use push(), not edit()", declared.spec.name,
+                          declared.exact          ? "is exact"
+                          : declared.growth.any() ? "has limits on its growth"
+                                                  : "has an optimizer"));
+}
+
+Edited RowCopies::edit(TableId table, const Keys& keys) {
+  check_edit(table);
+  check_keys(declared_.table(table).spec, keys.all);
   const bool races = config_.max_nodes() == 1 && !config_.sync.averages() &&
                      config_.sync.updates == SyncOptions::Updates::lockfree;
-  const bool in_place = kEdits && !declared_.averages_tables() && (is_alone() || races);
-  check_keys(declared_.table(table).spec, keys);
-  RowsOf<Float> taken;
+  const bool in_place = !declared_.averages_tables() && (is_alone() || races);
+  Edited edited;
   slot_.until_done([&](WorkerGeneration& generation) {
     require_trustworthy_reads(generation);
     const auto copies = free_copies(generation, table);
@@ -190,67 +231,19 @@ RowsOf<Float> RowCopies::take(TableId table, const Keys& keys, table::ReadKind k
       copies->places.resize(keys.all.size());
       std::ranges::transform(keys.all, copies->places.begin(),
                              [](Key key) { return static_cast<uint32_t>(key.value); });
-      taken = view_of<Float>(table, copies);
-      taken.values_ = own->base;
-      taken.stride_ = own->stride;
+      edited = view_of<float>(table, copies);
+      edited.values_ = own->base;
+      edited.stride_ = own->stride;
       return;
     }
-    const std::span<const Key> distinct = make_room(generation, table, keys, kEdits, *copies);
-    if (kEdits) copies->keys.assign(distinct.begin(), distinct.end());
+    const std::span<const Key> distinct = make_room(generation, table, keys.all, true, *copies);
+    copies->keys.assign(distinct.begin(), distinct.end());
     const std::span<float> rows = copies->values;
-    read_for_program(generation, table, distinct, rows, kind);
-    if (kEdits) std::ranges::copy(rows, copies->base = rows.data() + rows.size());
-    taken = view_of<Float>(table, copies);
+    read_for_program(generation, table, distinct, rows);
+    std::ranges::copy(rows, copies->base = rows.data() + rows.size());
+    edited = view_of<float>(table, copies);
   });
-  return taken;
-}
-
-Pulled RowCopies::pull(TableId table, const Keys& keys, table::ReadKind kind) {
-  return take<const float>(table, keys, kind);
-}
-
-template <class Part>
-void RowCopies::check_parts(std::span<const Part> parts) const {
-  std::vector<bool> is_named(declared_.tables().size());
-  for (const Part& part : parts) {
-    const TableSpec& spec = declared_.table(part.table.id()).spec;
-    if (is_named[part.table.id().value]) {
-      throw Error(
-          fmt::format("table `{}` occurs twice in one call; join its lists of keys", spec.name));
-    }
-    is_named[part.table.id().value] = true;
-    check_keys(spec, part.keys);
-  }
-}
-
-std::vector<Pulled> RowCopies::pull(std::span<const TableKeys> parts, table::ReadKind kind) {
-  check_parts(parts);
-  std::vector<Pulled> pulled;
-  slot_.until_done([&](WorkerGeneration& generation) {
-    require_trustworthy_reads(generation);
-    Client* const client = client_of(generation);
-    std::vector<Client::Read> reads;
-    pulled.clear();
-    for (const auto& [table, keys] : parts) {
-      const auto copies = free_copies(generation, table.id());
-      const auto distinct = make_room(generation, table.id(), keys, false, *copies);
-      reads.push_back({table.id(), distinct, copies->values});
-      if (!client) read_for_program(generation, table.id(), distinct, copies->values);
-      pulled.push_back(view_of<const float>(table.id(), copies));
-    }
-    if (client) client->pull(reads, kind);
-  });
-  return pulled;
-}
-
-Edited RowCopies::edit(TableId table, const Keys& keys) {
-  const DeclaredTable& declared = declared_.table(table);
-  if (!declared.exact && declared.spec.optimizer.adds() && !declared.growth.any())
-    return take<float>(table, keys, table::ReadKind::pull);
-  throw Error(fmt::format("`{}` {}: use push(), not edit()", declared.spec.name,
-                          declared.exact          ? "is exact"
-                          : declared.growth.any() ? "has limits on its growth"
-                                                  : "has an optimizer"));
+  return edited;
 }
 
 std::vector<float> RowCopies::values(TableId table) {
@@ -412,11 +405,12 @@ OptimizerStep RowCopies::next_step(TableId table) {
   return optimizer_step(spec.optimizer, rate, ++progress.pushes);
 }
 
-void RowCopies::check_push(TableId table, const Keys& keys, std::span<const float> updates) const {
+void RowCopies::check_push(const Part& part) const {
+  const auto& [table, keys, updates] = part;
   const DeclaredTable& declared = declared_.table(table);
-  if (updates.size() != keys.all.size() * declared.length) {
+  if (updates.size() != keys.size() * declared.length) {
     throw Error(fmt::format("a push of {} floats to {} rows of table `{}`: each row needs {}",
-                            updates.size(), keys.all.size(), declared.spec.name, declared.length));
+                            updates.size(), keys.size(), declared.spec.name, declared.length));
   }
   if (declared.exact && !block_) {
     throw Error(fmt::format("`{}` is exact, so push to it only in blocks() or in once()",
@@ -432,62 +426,39 @@ void RowCopies::check_push(TableId table, const Keys& keys, std::span<const floa
   }
 }
 
-void RowCopies::push(TableId table, const Keys& keys, std::span<const float> updates) {
-  check_keys(declared_.table(table).spec, keys);
-  check_push(table, keys, updates);
-  push_checked(table, keys, updates);
-}
-
-void RowCopies::push_checked(TableId table, const Keys& keys, std::span<const float> updates) {
-  const DeclaredTable& declared = declared_.table(table);
-  const OptimizerStep step = next_step(table);
-  slot_.until_done([&](WorkerGeneration& generation) {
-    Client* client = client_of(generation);
-    if (!client || declared.exact) return add(generation, table, keys.all, updates, nullptr);
-    if (generation.catching_up() || keys.all.empty()) return;
-    client->push(table, keys.all, updates, step);
-    position_.changed = true;
-  });
-}
-
-void RowCopies::push(std::span<const TableUpdates> parts) {
+void RowCopies::push(std::span<const Part> parts) {
   check_parts(parts);
-  for (const auto& [table, keys, updates] : parts) check_push(table.id(), keys, updates);
-  // The other tables are changed in place, and their changes travel together when the step ends.
-  const bool has_client = !declared_.averages_tables() && !declared_.rotates();
-  std::vector<Client::Update> pushes;
-  for (const auto& [table, keys, updates] : parts) {
-    if (!has_client || declared_.table(table.id()).exact) {
-      push_checked(table.id(), keys, updates);
-    } else if (const OptimizerStep step = next_step(table.id()); !keys.all.empty()) {
-      pushes.push_back({table.id(), keys.all, updates, step});
-    }
-  }
-  if (pushes.empty()) return;
+  for (const Part& part : parts) check_push(part);
+  steps_.clear();
+  for (const Part& part : parts) steps_.push_back(next_step(part.table));
+  size_t passed = 0;  // parts that another attempt must not add again
   slot_.until_done([&](WorkerGeneration& generation) {
-    if (generation.catching_up()) return;
-    client_of(generation)->push(pushes);
+    Client* const client = client_of(generation);
+    pushes_.clear();
+    for (size_t i = 0; i < parts.size(); passed = std::max(passed, ++i)) {
+      const auto& [table, keys, updates] = parts[i];
+      if (client && !declared_.table(table).exact) {
+        if (!keys.empty()) pushes_.push_back({table, keys, updates, steps_[i]});
+      } else if (i >= passed) {
+        // These tables are changed in place, and their changes travel together when the step ends.
+        add(generation, table, keys, updates, nullptr);
+      }
+    }
+    if (pushes_.empty() || generation.catching_up()) return;
+    client->push(pushes_);
     position_.changed = true;
   });
 }
 
-void RowCopies::prefetch(std::span<const TableKeys> parts, uint32_t steps) {
+void RowCopies::prefetch(std::span<const Part> parts, uint32_t steps) {
   check_parts(parts);
   std::vector<Client::Use> uses;
-  for (const auto& [table, keys] : parts) uses.push_back({table.id(), keys.all});
+  for (const Part& part : parts) uses.push_back({part.table, part.keys});
   slot_.try_once([&](WorkerGeneration& generation) {
     Client* const client = client_of(generation);
     if (!client) return;  // replicas have all rows, and rotating partitions follow the blocks
     const Clock first = client->clock() + static_cast<int32_t>(std::min(steps, kLongestLead));
     client->intend(uses, first, first + 1);
-  });
-}
-
-void RowCopies::prefetch(TableId table, const Keys& keys, uint32_t steps) {
-  check_keys(declared_.table(table).spec, keys);
-  slot_.try_once([&](WorkerGeneration& generation) {
-    if (!declared_.rotates())
-      generation.state->training().prefetch(table, keys.all, steps, steps + 1);
   });
 }
 

@@ -31,6 +31,7 @@
 #include "hemiola/runtime/generation.h"
 #include "hemiola/runtime/worker_slot.h"
 #include "hemiola/table.h"
+#include "hemiola/table/client.h"
 #include "hemiola/table/store/distinct_keys.h"
 
 namespace hemiola::runtime {
@@ -51,16 +52,20 @@ class RowCopies {
         position_(position),
         withdraw_(std::move(withdraw)) {}
 
+  // One table's part in a call. Only a push has `updates`.
+  struct Part {
+    TableId table;
+    std::span<const Key> keys;
+    std::span<const float> updates = {};
+  };
+
   // The calls of Run, Table and KeySampler.
   void add_replica(TableId table, std::span<float> values);
-  Pulled pull(TableId table, const Keys& keys, table::ReadKind kind);
-  std::vector<Pulled> pull(std::span<const TableKeys> parts, table::ReadKind kind);
+  std::vector<Pulled> pull(std::span<const Part> parts, table::ReadKind kind);
   Edited edit(TableId table, const Keys& keys);
-  void push(TableId table, const Keys& keys, std::span<const float> updates);
-  void push(std::span<const TableUpdates> parts);
+  void push(std::span<const Part> parts);
   void set_learning_rate(TableId table, double rate);
-  void prefetch(TableId table, const Keys& keys, uint32_t steps);
-  void prefetch(std::span<const TableKeys> parts, uint32_t steps);
+  void prefetch(std::span<const Part> parts, uint32_t steps);
   std::vector<float> values(TableId table);
   std::vector<int64_t> draw(uint32_t sampler, uint32_t count);
 
@@ -130,16 +135,13 @@ class RowCopies {
   Client* client_of(WorkerGeneration& generation) const;
   std::vector<PartitionView> own_partitions(WorkerGeneration& generation, TableId table) const;
   // Throws Error if a table occurs twice, or has no row with one of the keys.
-  template <class Part>
   void check_parts(std::span<const Part> parts) const;
-  void check_push(TableId table, const Keys& keys, std::span<const float> updates) const;
+  void check_push(const Part& part) const;
   OptimizerStep next_step(TableId table);
-  void push_checked(TableId table, const Keys& keys, std::span<const float> updates);
-  template <class Float>
-  RowsOf<Float> take(TableId table, const Keys& keys, table::ReadKind kind);
+  void check_edit(TableId table) const;
   // Gives `copies` room for the rows of the distinct keys, and returns these keys.
-  std::span<const Key> make_room(WorkerGeneration& generation, TableId table, const Keys& keys,
-                                 bool with_base, Copies& copies);
+  std::span<const Key> make_room(WorkerGeneration& generation, TableId table,
+                                 std::span<const Key> keys, bool with_base, Copies& copies);
   template <class Float>
   RowsOf<Float> view_of(TableId table, std::shared_ptr<Copies> copies) const;
   std::shared_ptr<Copies> free_copies(WorkerGeneration& generation, TableId table);
@@ -147,7 +149,7 @@ class RowCopies {
                  const std::shared_ptr<Copies>& copies);
   void read(Parameters& from, TableId table, std::span<const Key> keys, std::span<float> into);
   void read_for_program(WorkerGeneration& generation, TableId table, std::span<const Key> keys,
-                        std::span<float> into, table::ReadKind kind = table::ReadKind::pull);
+                        std::span<float> into);
   // Adds `values` times `factor`. With `base` it adds the difference, and sets base to `values`.
   void add(WorkerGeneration& generation, TableId table, std::span<const Key> keys,
            std::span<const float> values, float* base, float factor = 1);
@@ -173,6 +175,9 @@ class RowCopies {
 
   // Scratch space.
   table::DistinctKeys distinct_;
+  std::vector<Client::Read> reads_;
+  std::vector<Client::Update> pushes_;
+  std::vector<OptimizerStep> steps_;  // by part of a push
   std::vector<float> delta_;
   std::vector<float*> rows_;
   // For partitioned rows: the start of each row's partition, which is the address to lock.

@@ -3,6 +3,7 @@
 
 #include <fmt/core.h>
 
+#include <array>
 #include <utility>
 
 #include "hemiola/runtime/real_node.h"
@@ -10,6 +11,21 @@
 
 namespace hemiola {
 namespace {
+
+using TablePart = runtime::RowCopies::Part;
+
+std::vector<TablePart> parts_of(const std::vector<TableKeys>& reads) {
+  std::vector<TablePart> parts;
+  for (const auto& [table, keys] : reads) parts.push_back({table.id(), keys.all});
+  return parts;
+}
+
+std::vector<TablePart> parts_of(const std::vector<TableUpdates>& pushes) {
+  std::vector<TablePart> parts;
+  for (const auto& [table, keys, updates] : pushes)
+    parts.push_back({table.id(), keys.all, updates});
+  return parts;
+}
 
 // A process that resumes or replaces another continues with the leader's learning rate and count of
 // pushes.
@@ -33,19 +49,23 @@ Init values(std::vector<float> row_after_row) {
           std::make_shared<const std::vector<float>>(std::move(row_after_row))};
 }
 
-Pulled Table::pull(const Keys& keys) const { return rows_->pull(id_, keys, table::ReadKind::pull); }
+Pulled Table::pull(const Keys& keys) const {
+  return std::move(rows_->pull(std::array{TablePart{id_, keys.all}}, table::ReadKind::pull)[0]);
+}
 Pulled Table::lookup(const Keys& keys) const {
-  return rows_->pull(id_, keys, table::ReadKind::lookup);
+  return std::move(rows_->pull(std::array{TablePart{id_, keys.all}}, table::ReadKind::lookup)[0]);
 }
 Edited Table::edit(const Keys& keys) const { return rows_->edit(id_, keys); }
 void Table::push(const Keys& keys, std::span<const float> updates) const {
-  rows_->push(id_, keys, updates);
+  rows_->push(std::array{TablePart{id_, keys.all, updates}});
 }
 void Table::push(const Keys& keys, std::initializer_list<float> updates) const {
-  rows_->push(id_, keys, updates);
+  push(keys, std::span(updates));
 }
 void Table::set_learning_rate(double rate) const { rows_->set_learning_rate(id_, rate); }
-void Table::prefetch(const Keys& keys, uint32_t steps) const { rows_->prefetch(id_, keys, steps); }
+void Table::prefetch(const Keys& keys, uint32_t steps) const {
+  rows_->prefetch(std::array{TablePart{id_, keys.all}}, steps);
+}
 std::vector<float> Table::values() const { return rows_->values(id_); }
 
 std::vector<int64_t> KeySampler::draw(uint32_t count) const { return rows_->draw(id_, count); }
@@ -126,14 +146,14 @@ void Run::state_in_place(const std::string& name, std::span<std::byte> bytes) {
 }
 
 std::vector<Pulled> Run::pull(const std::vector<TableKeys>& parts) {
-  return worker_.rows.pull(parts, table::ReadKind::pull);
+  return worker_.rows.pull(parts_of(parts), table::ReadKind::pull);
 }
 std::vector<Pulled> Run::lookup(const std::vector<TableKeys>& parts) {
-  return worker_.rows.pull(parts, table::ReadKind::lookup);
+  return worker_.rows.pull(parts_of(parts), table::ReadKind::lookup);
 }
-void Run::push(const std::vector<TableUpdates>& parts) { worker_.rows.push(parts); }
+void Run::push(const std::vector<TableUpdates>& parts) { worker_.rows.push(parts_of(parts)); }
 void Run::prefetch(const std::vector<TableKeys>& parts, uint32_t steps) {
-  worker_.rows.prefetch(parts, steps);
+  worker_.rows.prefetch(parts_of(parts), steps);
 }
 
 Loop<int> Run::epochs(int count) {
