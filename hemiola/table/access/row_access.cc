@@ -171,21 +171,27 @@ void RowAccess::rows(ReadTime time, std::span<const Key> keys, Access access,
   }
 }
 
-// The sums are in the order of distinct_.keys().
-std::span<const float> RowAccess::sum_repeated(std::span<const float> updates) {
+// Only the updates of keys that repeat are copied.
+void RowAccess::sum_repeated(std::span<const float> updates) {
   const std::span<const uint32_t> places = distinct_.places();
-  if (distinct_.keys().size() == places.size()) return updates;
-  const size_t length = table_.format.pushed_length();
-  if (sums_.size() < distinct_.keys().size() * length)
-    sums_.resize(distinct_.keys().size() * length);
+  const size_t distinct = distinct_.keys().size(), length = table_.format.pushed_length();
+  const size_t most_sums = std::min(distinct, places.size() - distinct);
+  if (sums_.size() < most_sums * length) sums_.resize(most_sums * length);
+  distinct_.find_repetitions();
+  updates_.resize(distinct);
+  for (size_t place = 0; place < distinct; ++place)
+    updates_[place] = &updates[distinct_.first_positions()[place] * length];
+  sum_of_.assign(distinct, nullptr);
   const VecKernels& kernels = vec();
-  for (size_t i = 0, begun = 0; i < places.size(); ++i) {
-    const bool is_first = places[i] == begun;
-    begun += is_first ? 1 : 0;
-    (is_first ? kernels.copy : kernels.add)(&sums_[places[i] * length], &updates[i * length],
-                                            length);
+  size_t sums = 0;
+  for (const uint32_t position : distinct_.repetitions()) {
+    const uint32_t place = places[position];
+    if (sum_of_[place] == nullptr) {
+      kernels.copy(sum_of_[place] = &sums_[sums++ * length], updates_[place], length);
+      updates_[place] = sum_of_[place];
+    }
+    kernels.add(sum_of_[place], &updates[position * length], length);
   }
-  return sums_;
 }
 
 void RowAccess::prepare_push(ReadTime time, std::span<const Key> keys) {
@@ -196,12 +202,12 @@ void RowAccess::prepare_push(ReadTime time, std::span<const Key> keys) {
   rows(time, distinct_.keys(), Access::read, pointers_);
 }
 
-void RowAccess::push(std::span<const Key>, std::span<const float> all_updates, OptimizerStep step,
+void RowAccess::push(std::span<const Key>, std::span<const float> updates, OptimizerStep step,
                      TablePush* report) {
   const RowFormat& format = table_.format;
   const size_t length = format.pushed_length();
   const std::span<const Key> keys = distinct_.keys();
-  const std::span<const float> updates = sum_repeated(all_updates);
+  sum_repeated(updates);
   find_own(keys, true);
   const bool reports = reports_changes();
   RemoteUpdates* const remote = report ? &report->remote : nullptr;
@@ -212,13 +218,13 @@ void RowAccess::push(std::span<const Key>, std::span<const float> all_updates, O
     if (i + kPrefetchDistance < keys.size())
       prefetch_row(own_[i + kPrefetchDistance].values, format.length());
     if (!is_in_place(own_[i].partition)) {
-      copy(&remote->values[remote->keys.size() * length], &updates[i * length], length);
+      copy(&remote->values[remote->keys.size() * length], updates_[i], length);
       remote->keys.push_back(keys[i]);
       continue;
     }
     if (own_[i].values == nullptr) continue;  // it is not admitted yet
     const LatchGuard guard(*table_.latches, own_[i].values);
-    format.apply(format.pushed_kind(), step, own_[i].values, &updates[i * length]);
+    format.apply(format.pushed_kind(), step, own_[i].values, updates_[i]);
     if (reports) report->owned.push_back(own_[i]);
   }
   if (report == nullptr) return;

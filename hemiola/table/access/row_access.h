@@ -54,8 +54,8 @@ class RowAccess final : public TableAccess {
   // Reads parts of `pull_` until one has to wait for `fetch_`, and returns that.
   FetchCall* pull_parts();
   void finish_part();
-  // Returns one update for each distinct key: the sum of its updates.
-  std::span<const float> sum_repeated(std::span<const float> updates);
+  // Fills updates_.
+  void sum_repeated(std::span<const float> updates);
 
   TableSet& tables_;
   NodeTable& table_;
@@ -80,6 +80,8 @@ class RowAccess final : public TableAccess {
   std::vector<uint32_t> remote_positions_;
   std::vector<uint32_t> slots_;
   std::vector<uint32_t> fetched_positions_;
+  std::vector<const float*> updates_;  // by distinct key: the sum of its updates
+  std::vector<float*> sum_of_;         // by distinct key: its part of sums_, if it repeats
   std::vector<float> sums_;
   std::vector<float> initial_;
   std::vector<float*> pointers_;

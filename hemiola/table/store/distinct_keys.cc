@@ -11,6 +11,19 @@ void DistinctKeys::find(std::span<const Key> all) {
   places_ = result->places;
 }
 
+// Each position is written to both lists, and kept in one, which avoids an unpredictable branch.
+void DistinctKeys::find_repetitions() {
+  first_positions_.resize(keys_.size() + 1);
+  repetitions_.resize(places_.size() - keys_.size() + 1);
+  uint32_t seen = 0;
+  for (uint32_t position = 0; position < places_.size(); ++position) {
+    first_positions_[seen] = repetitions_[position - seen] = position;
+    seen += places_[position] == seen ? 1 : 0;
+  }
+  first_positions_.pop_back();
+  repetitions_.pop_back();
+}
+
 void DistinctKeys::compute(std::span<const Key> all, Result& result) {
   cells_.assign(std::bit_ceil(3 * all.size() + 2), 0);
   const int shift = 64 - std::countr_zero(cells_.size());

@@ -20,6 +20,13 @@ class DistinctKeys {
   // For each element of the list, the position of its key in keys().
   std::span<const uint32_t> places() const { return places_; }
 
+  // Prepares the next two, which are valid until the next find().
+  void find_repetitions();
+  // For each of keys(), the position of its first occurrence in the list.
+  std::span<const uint32_t> first_positions() const { return first_positions_; }
+  // The other positions of the list, in ascending order.
+  std::span<const uint32_t> repetitions() const { return repetitions_; }
+
  private:
   struct Result {
     std::vector<Key> keys;  // element 0 is unused, so that 0 can mark a free cell
@@ -32,6 +39,7 @@ class DistinctKeys {
   RecentLists<Result> recent_;  // the results for the last few lists
   std::span<const Key> keys_;
   std::span<const uint32_t> places_;
+  std::vector<uint32_t> first_positions_, repetitions_;
   std::vector<uint32_t> cells_;  // a hash table of positions in Result::keys; 0: free
 };
 
