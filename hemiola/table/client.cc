@@ -75,7 +75,8 @@ void Client::pull(std::span<const Read> reads, table::ReadKind kind) {
           fmt::format("a pull of {} floats for {} rows of table `{}`: its rows have {} floats each",
                       out.size(), keys.size(), spec.name, spec.row_length));
     }
-    table::FetchCall* const fetch = rows.begin_pull(read_time(table), kind, keys, out);
+    table::FetchCall* const fetch =
+        rows.begin_pull(read_time(table), kind, keys, {out.data(), out.size() / keys.size()});
     if (fetch != nullptr) fetches_.push_back(fetch);
   }
   while (!fetches_.empty()) {

@@ -23,11 +23,10 @@ void RotatedAccess::rows(ReadTime time, std::span<const Key> keys, Access access
 }
 
 FetchCall* RotatedAccess::begin_pull(ReadTime time, ReadKind, std::span<const Key> keys,
-                                     std::span<float> out) {
-  const size_t columns = out.size() / keys.size();
+                                     RowTargets out) {
   pointers_.resize(keys.size());
   rows(time, keys, Access::read, pointers_);
-  for (size_t i = 0; i < keys.size(); ++i) vec().copy(&out[i * columns], pointers_[i], columns);
+  for (size_t i = 0; i < keys.size(); ++i) vec().copy(out[i], pointers_[i], out.columns);
   return nullptr;
 }
 

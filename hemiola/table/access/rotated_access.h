@@ -14,7 +14,7 @@ class RotatedAccess final : public TableAccess {
   RotatedAccess(NodeTable& table, CallPoster& calls, TableStats& stats);
 
   FetchCall* begin_pull(ReadTime time, ReadKind kind, std::span<const Key> keys,
-                        std::span<float> out) override;
+                        RowTargets out) override;
   FetchCall* continue_pull() override { return nullptr; }
   void prepare_push(ReadTime time, std::span<const Key> keys) override;
   void push(std::span<const Key> keys, std::span<const float> updates, OptimizerStep step,

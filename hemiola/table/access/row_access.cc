@@ -89,8 +89,9 @@ void RowAccess::count_fetched(ReadTime time) {
 }
 
 FetchCall* RowAccess::begin_pull(ReadTime time, ReadKind kind, std::span<const Key> keys,
-                                 std::span<float> out) {
-  pull_ = {time, keys, out.data(), out.size() / keys.size()};
+                                 RowTargets out) {
+  // All keys are looked up at once, so that a push to the same keys can reuse the result.
+  pull_ = {time, keys, finder_.find(keys, copies_while_finding() ? &out : nullptr), out};
   fetch_.needed = time.needed;
   // All rows of a dense table exist, so a look-up may as well subscribe to them.
   fetch_.kind = table_.options.spec.sparse() ? kind : ReadKind::pull;
@@ -108,12 +109,11 @@ FetchCall* RowAccess::pull_parts() {
   const auto copy = vec().copy;
   for (; !pull_.keys.empty(); finish_part()) {
     const std::span<const Key> keys = pull_.keys.first(std::min(longest, pull_.keys.size()));
-    find_own(keys, false);
+    own_ = pull_.own.first(keys.size());
     list_remote_keys(pull_.time, keys);
-    find_copies(pull_.time,
-                [&, out = pull_.out, columns = pull_.columns](size_t position, uint32_t slot) {
-                  copy(out + position * columns, cache_.value(slot), columns);
-                });
+    find_copies(pull_.time, [&, out = pull_.out](size_t position, uint32_t slot) {
+      copy(out[position], cache_.value(slot), out.columns);
+    });
     if (missing_rows() > 0) return &fetch_;
   }
   return nullptr;
@@ -123,23 +123,23 @@ FetchCall* RowAccess::pull_parts() {
 void RowAccess::finish_part() {
   const auto copy = vec().copy;
   const std::span<const Key> keys = pull_.keys.first(own_.size());
-  const size_t columns = pull_.columns;
-  float* const out = pull_.out;
-  pull_.keys = pull_.keys.subspan(keys.size());
-  pull_.out += keys.size() * columns;
+  const RowTargets out = pull_.out;
+  pull_ = {pull_.time, pull_.keys.subspan(keys.size()), pull_.own.subspan(keys.size()),
+           out.after(keys.size())};
   if (!fetch_.keys.empty()) {
     const auto guard = cache_.lock_shared();
     for (size_t i = 0; i < fetch_.keys.size(); ++i) {
-      copy(out + fetched_positions_[i] * columns, fetch_.rows[i], columns);
+      copy(out[fetched_positions_[i]], fetch_.rows[i], out.columns);
       cache_.entry(fetch_.slots[i]).pins.fetch_sub(1, std::memory_order_release);
     }
   }
+  const bool are_copied = copies_while_finding();
   for (size_t i = 0; i < keys.size(); ++i) {
-    if (i + kPrefetchDistance < keys.size())
-      prefetch_row(own_[i + kPrefetchDistance].values, columns);
-    if (!is_in_place(own_[i].partition)) continue;
+    if (!are_copied && i + kPrefetchDistance < keys.size())
+      prefetch_row(own_[i + kPrefetchDistance].values, out.columns);
+    if (!is_in_place(own_[i].partition) || (are_copied && own_[i].values)) continue;
     if (own_[i].values == nullptr) initialise_row(table_.options.spec, keys[i], initial_);
-    copy(out + i * columns, own_[i].values ? own_[i].values : initial_.data(), columns);
+    copy(out[i], own_[i].values ? own_[i].values : initial_.data(), out.columns);
   }
 }
 

@@ -18,7 +18,7 @@ class RowAccess final : public TableAccess {
   ~RowAccess() override;
 
   FetchCall* begin_pull(ReadTime time, ReadKind kind, std::span<const Key> keys,
-                        std::span<float> out) override;
+                        RowTargets out) override;
   FetchCall* continue_pull() override;
   void prepare_push(ReadTime time, std::span<const Key> keys) override;
   void push(std::span<const Key> keys, std::span<const float> updates, OptimizerStep step,
@@ -42,6 +42,8 @@ class RowAccess final : public TableAccess {
   bool reports_changes() const {
     return tables_.place().nodes > 1 && (tables_.has_backups || table_.policy.has_subscriptions());
   }
+  // A pull that may wait copies this node's rows afterwards, when they are fresher.
+  bool copies_while_finding() const { return table_.is_local && table_.options.spec.sparse(); }
   // Fills own_. With `creates` it may create missing rows.
   void find_own(std::span<const Key> keys, bool creates);
   void list_remote_keys(ReadTime time, std::span<const Key> keys);
@@ -70,8 +72,8 @@ class RowAccess final : public TableAccess {
   struct Pull {
     ReadTime time;
     std::span<const Key> keys;
-    float* out = nullptr;
-    size_t columns = 0;
+    std::span<const OwnedRow> own;  // by key
+    RowTargets out;
   } pull_;
 
   // Scratch space. Positions are those in the caller's list of keys.

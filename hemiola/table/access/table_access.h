@@ -27,7 +27,7 @@ class TableAccess {
   // A pull goes as far as it can without waiting, so that several tables can wait together. These
   // two return the call that must be done before continue_pull(), or nullptr if `out` is complete.
   virtual FetchCall* begin_pull(ReadTime time, ReadKind kind, std::span<const Key> keys,
-                                std::span<float> out) = 0;
+                                RowTargets out) = 0;
   virtual FetchCall* continue_pull() = 0;
   // A push waits only in prepare_push(), which changes nothing. push() then takes the same keys,
   // and leaves in `report` what the event loop has to do. That is nullptr unless reports_pushes().

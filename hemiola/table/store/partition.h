@@ -108,6 +108,12 @@ class Partition {
   [[gnu::always_inline]] void prefetch_index(uint64_t hash) const {
     __builtin_prefetch(index_.data() + home_of(hash));
   }
+  // Prepares owned_row().
+  [[gnu::always_inline]] void prefetch_address(uint32_t slot) const {
+    const uint32_t chunk = shape_.layout.position_of(slot).chunk;
+    __builtin_prefetch(&chunks_[chunk]);
+    if (!flags_.empty()) __builtin_prefetch(&flags_[chunk]);
+  }
   // A slot that very probably has the key with this hash, found without touching the rows.
   uint32_t probable_slot(uint64_t hash) const;
   uint32_t find(Key key, uint64_t hash) const;

@@ -13,18 +13,18 @@ namespace hemiola::table {
 
 // find() returns null values for rows that do not exist or that this node does not own.
 // find_or_create() also creates missing rows, like RowStore::create_missing(). A result is valid
-// until the next call.
+// until the next call. `copies` is as in RowStore::find().
 class RowFinder {
  public:
   explicit RowFinder(RowStore& store) : store_(&store) {}
 
-  std::span<OwnedRow> find(std::span<const Key> keys) {
+  std::span<OwnedRow> find(std::span<const Key> keys, const RowTargets* copies = nullptr) {
     forget_moved_rows();
     // Dense rows are found without a search.
     std::vector<OwnedRow>& rows =
         recent_.add(store_->partitioning().sparse() ? keys : keys.first(0));
     if (rows.size() < keys.size()) rows.resize(keys.size());
-    store_->find(keys, rows);
+    store_->find(keys, rows, copies);
     return std::span(rows).first(keys.size());
   }
 

@@ -1,8 +1,10 @@
 #include "hemiola/table/store/row_store.h"
 
 #include <algorithm>
+#include <bit>
 #include <mutex>
 
+#include "hemiola/kernels/vec.h"
 #include "hemiola/table/store/key_index.h"
 
 namespace hemiola::table {
@@ -21,8 +23,9 @@ RowStore::RowStore(const TableSpec& spec, uint32_t admit_after)
       owned_(partitions_.size()),
       push_counts_(admit_after > 1 ? partitions_.size() : 0) {}
 
-void RowStore::find(std::span<const Key> keys, std::span<OwnedRow> out) const {
-  if (partitioning().sparse()) return find_sparse(keys, out);
+void RowStore::find(std::span<const Key> keys, std::span<OwnedRow> out,
+                    const RowTargets* copies) const {
+  if (partitioning().sparse()) return find_sparse(keys, out, copies);
   // An owned dense partition never changes its structure, so no lock is needed.
   for (size_t i = 0; i < keys.size(); ++i) {
     const uint32_t number = partitioning().partition_of(keys[i]);
@@ -32,34 +35,47 @@ void RowStore::find(std::span<const Key> keys, std::span<OwnedRow> out) const {
   }
 }
 
-// A look-up misses the processor's cache twice, in the index and in the row. Going over a group of
-// keys three times lets the misses of all its keys overlap.
-void RowStore::find_sparse(std::span<const Key> keys, std::span<OwnedRow> out) const {
-  constexpr size_t kGroup = 32;
+// A look-up misses the processor's cache three times: in the index, in the list of chunks, and in
+// the row. It therefore has four stages, each of which prefetches for the next. In every turn of
+// the loop each stage works on another key, so that the misses of many keys overlap.
+void RowStore::find_sparse(std::span<const Key> keys, std::span<OwnedRow> out,
+                           const RowTargets* copies) const {
+  // How many keys each stage is behind the first.
+  constexpr size_t kSlotLag = kPrefetchDistance, kRowLag = kSlotLag + kPrefetchDistance / 2,
+                   kLastLag = kRowLag + kPrefetchDistance;
+  constexpr size_t kInFlight = std::bit_ceil(kLastLag + 1);
+  uint64_t hashes[kInFlight];
+  const size_t wanted_floats = copies ? shape_.key_floats + copies->columns : shape_.stride;
+  const auto copy = vec().copy;
   const auto guard = lock_shared();
-  for (size_t first = 0; first < keys.size(); first += kGroup) {
-    const size_t count = std::min(kGroup, keys.size() - first);
-    uint64_t hashes[kGroup];
-    const Partition* partitions[kGroup];
-    for (size_t i = 0; i < count; ++i) {
-      hashes[i] = hash_of(keys[first + i]);
-      out[first + i] = {.partition = partition_of_hash(hashes[i])};
-      partitions[i] = owned(out[first + i].partition);
-      if (partitions[i]) partitions[i]->prefetch_index(hashes[i]);
+  // Before a stage has begun, its index wraps around, and so is not below the number of keys.
+  for (size_t turn = 0; turn < keys.size() + kLastLag; ++turn) {
+    if (turn < keys.size()) {
+      const uint64_t hash = hashes[turn % kInFlight] = hash_of(keys[turn]);
+      out[turn] = {.partition = partition_of_hash(hash), .slot = Partition::kNoSlot};
+      if (const Partition* rows = owned(out[turn].partition)) rows->prefetch_index(hash);
     }
-    for (size_t i = 0; i < count; ++i) {
-      const uint32_t slot =
-          partitions[i] ? partitions[i]->probable_slot(hashes[i]) : Partition::kNoSlot;
-      if (slot == Partition::kNoSlot) continue;
-      out[first + i] = partitions[i]->owned_row(slot);
-      prefetch_row(out[first + i].values - shape_.key_floats, shape_.stride);
+    if (const size_t i = turn - kSlotLag; i < keys.size() && owned(out[i].partition)) {
+      const Partition& rows = *owned(out[i].partition);
+      out[i].slot = rows.probable_slot(hashes[i % kInFlight]);
+      if (out[i].slot != Partition::kNoSlot) rows.prefetch_address(out[i].slot);
     }
-    for (size_t i = 0; i < count; ++i) {
-      OwnedRow& found = out[first + i];
-      if (found.values == nullptr || key_of(found) == keys[first + i]) continue;
-      const uint32_t slot = partitions[i]->find(keys[first + i], hashes[i]);
-      found = slot == Partition::kNoSlot ? OwnedRow{.partition = found.partition}
-                                         : partitions[i]->owned_row(slot);
+    if (const size_t i = turn - kRowLag; i < keys.size() && out[i].slot != Partition::kNoSlot) {
+      out[i] = owned(out[i].partition)->owned_row(out[i].slot);
+      prefetch_row(out[i].values - shape_.key_floats, wanted_floats);
+    }
+    if (const size_t i = turn - kLastLag; i < keys.size()) {
+      OwnedRow& found = out[i];
+      if (found.values != nullptr && key_of(found) != keys[i]) {
+        const Partition& rows = *owned(found.partition);
+        found.slot = rows.find(keys[i], hashes[i % kInFlight]);
+        if (found.slot != Partition::kNoSlot) found = rows.owned_row(found.slot);
+      }
+      if (found.slot == Partition::kNoSlot) {
+        found = {.partition = found.partition};
+      } else if (copies != nullptr) {
+        copy((*copies)[i], found.values, copies->columns);
+      }
     }
   }
 }

@@ -16,6 +16,7 @@
 #include "hemiola/core/parameters.h"
 #include "hemiola/table/store/partition.h"
 #include "hemiola/table/store/push_counts.h"
+#include "hemiola/table/store/row_targets.h"
 
 namespace hemiola::table {
 
@@ -29,8 +30,10 @@ class RowStore {
   // Any thread may call the following.
 
   // Sets out[i] to the row of keys[i]. Its `values` are nullptr if the row has not been created, or
-  // if this node does not own its partition.
-  void find(std::span<const Key> keys, std::span<OwnedRow> out) const;
+  // if this node does not own its partition. With `copies` it also copies the rows that it finds,
+  // while they are in the processor's cache; the table must then be sparse.
+  void find(std::span<const Key> keys, std::span<OwnedRow> out,
+            const RowTargets* copies = nullptr) const;
   // Completes a result of find(): creates the missing rows of owned partitions. With
   // `admit_after` this counts as a push to each such key, and those that need more stay missing.
   void create_missing(std::span<const Key> keys, std::span<OwnedRow> out);
@@ -69,7 +72,8 @@ class RowStore {
   void make_array();
 
  private:
-  void find_sparse(std::span<const Key> keys, std::span<OwnedRow> out) const;
+  void find_sparse(std::span<const Key> keys, std::span<OwnedRow> out,
+                   const RowTargets* copies) const;
   // Counts a push to a missing row. Returns whether the row is to be created.
   bool admit(uint32_t partition, uint64_t hash);
 
