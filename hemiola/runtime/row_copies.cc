@@ -207,6 +207,30 @@ std::vector<Pulled> RowCopies::pull(std::span<const Part> parts, table::ReadKind
   return pulled;
 }
 
+void RowCopies::pull_into(TableId table, std::span<const Key> keys, std::span<float> rows) {
+  const DeclaredTable& declared = declared_.table(table);
+  const size_t length = declared.length;
+  check_keys(declared.spec, keys);
+  if (rows.size() != keys.size() * length) {
+    throw Error(fmt::format("a pull of {} rows of table `{}` into {} floats: each row needs {}",
+                            keys.size(), declared.spec.name, rows.size(), length));
+  }
+  slot_.until_done([&](WorkerGeneration& generation) {
+    require_trustworthy_reads(generation);
+    free_copies(generation, table);  // for the edits that it pushes
+    Client* const client = client_of(generation);
+    if (!client) return read_for_program(generation, table, keys, rows);
+    table::DistinctKeys& distinct = client->distinct_keys(table);
+    distinct.find(keys);
+    distinct.find_repetitions();
+    const std::span<const uint32_t> firsts = distinct.first_positions(), places = distinct.places();
+    client->pull_to(table, distinct.keys(), {rows.data(), length, firsts});
+    const auto copy = vec().copy;
+    for (const uint32_t position : distinct.repetitions())
+      copy(&rows[position * length], &rows[firsts[places[position]] * length], length);
+  });
+}
+
 void RowCopies::check_edit(TableId table) const {
   const DeclaredTable& declared = declared_.table(table);
   if (!declared.exact && declared.spec.optimizer.adds() && !declared.growth.any()) return;

@@ -62,6 +62,7 @@ class RowCopies {
   // The calls of Run, Table and KeySampler.
   void add_replica(TableId table, std::span<float> values);
   std::vector<Pulled> pull(std::span<const Part> parts, table::ReadKind kind);
+  void pull_into(TableId table, std::span<const Key> keys, std::span<float> rows);
   Edited edit(TableId table, const Keys& keys);
   void push(std::span<const Part> parts);
   void set_learning_rate(TableId table, double rate);

@@ -52,6 +52,9 @@ Init values(std::vector<float> row_after_row) {
 Pulled Table::pull(const Keys& keys) const {
   return std::move(rows_->pull(std::array{TablePart{id_, keys.all}}, table::ReadKind::pull)[0]);
 }
+void Table::pull_into(const Keys& keys, std::span<float> rows) const {
+  rows_->pull_into(id_, keys.all, rows);
+}
 Pulled Table::lookup(const Keys& keys) const {
   return std::move(rows_->pull(std::array{TablePart{id_, keys.all}}, table::ReadKind::lookup)[0]);
 }

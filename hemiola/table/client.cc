@@ -79,6 +79,17 @@ void Client::pull(std::span<const Read> reads, table::ReadKind kind) {
         rows.begin_pull(read_time(table), kind, keys, {out.data(), out.size() / keys.size()});
     if (fetch != nullptr) fetches_.push_back(fetch);
   }
+  finish_pulls();
+}
+
+void Client::pull_to(TableId table, std::span<const Key> keys, table::RowTargets out) {
+  table::TableAccess& rows = access(table, keys);
+  if (keys.empty()) return;
+  fetches_.assign(1, rows.begin_pull(read_time(table), table::ReadKind::pull, keys, out));
+  if (fetches_[0] != nullptr) finish_pulls();
+}
+
+void Client::finish_pulls() {
   while (!fetches_.empty()) {
     calls_->fetch(fetches_, clock_);
     for (table::FetchCall*& fetch : fetches_) fetch = access_[fetch->table.value]->continue_pull();

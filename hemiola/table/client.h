@@ -27,6 +27,7 @@
 #include "hemiola/kernels/optimizer.h"
 #include "hemiola/table/calls.h"
 #include "hemiola/table/sampling/sampler_set.h"
+#include "hemiola/table/store/row_targets.h"
 #include "hemiola/table/table_set.h"
 
 namespace hemiola {
@@ -56,6 +57,8 @@ class Client final : public SampledRows {
   // their first columns. Keys may repeat, but distinct keys are cheaper.
   void pull(TableId table, std::span<const Key> keys, std::span<float> out,
             table::ReadKind kind = table::ReadKind::pull);
+  // The same with a place for each row. REQUIRES: the rows have at least `out.columns` floats.
+  void pull_to(TableId table, std::span<const Key> keys, table::RowTargets out);
   // Applies the table's optimizer to the rows. `updates` has a whole row for each key if the table
   // simply adds its updates (it has no optimizer), and otherwise a gradient of the row's values.
   // Keys may repeat. This worker sees the result at once, and others when it has ticked, or
@@ -150,6 +153,8 @@ class Client final : public SampledRows {
  private:
   table::TableAccess& access(TableId table, std::span<const Key> keys) const;
   table::ReadTime read_time(TableId table) const;
+  // Waits for `fetches_`, and for those that follow them.
+  void finish_pulls();
   table::FlushCall& prepare_flush(table::TableCall::Operation operation);
 
   TableSet& tables_;

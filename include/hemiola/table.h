@@ -143,6 +143,8 @@ class Table {
   // Returns copies of the rows, after waiting until they are as fresh as the scheme demands. They
   // always contain this worker's own pushes. The state of the table's optimizer is left out.
   Pulled pull(const Keys& keys) const;
+  // The same into the program's own array, which gets a row for each key, one after the other.
+  void pull_into(const Keys& keys, std::span<float> rows) const;
   // Like pull(), but it never makes a sparse table store a row, which pull() and prefetch() do
   // under the schemes and placements that keep lasting copies. It is meant for evaluation on
   // unknown ids.

@@ -146,7 +146,7 @@ nb::object pull_rows(PythonWorker& self, const NumPy& numpy, size_t table, size_
   if (!ids) return nb::none();
   nb::object result = array_for(ids, dim, numpy);
   const PythonArray<float> out(result);
-  self.call_for_effect([&](Run&) { copy_rows(self.tables().at(table).pull(ids.all()), out); });
+  self.call_for_effect([&](Run&) { self.tables().at(table).pull_into(ids.all(), out.all()); });
   return result;
 }
 

@@ -30,6 +30,30 @@ uint64_t rows_after_reading(const Config& config, Pulled (Table::*read)(const Ke
   return rows;
 }
 
+// The long rows make the pull take several parts. Half of the keys have never been pushed to.
+TEST(PullInto, Gives_every_key_its_row_wherever_that_is) {
+  for (const Config& config : {silent({.nodes = 1}), silent({.nodes = 2, .scheme = "bsp"}),
+                               silent({.nodes = 2, .scheme = "allreduce"})}) {
+    simulate(config, [&](hemiola::Run& run) {
+      constexpr size_t kDim = 1 << 15, kRows = 40;
+      const Table table = run.table(
+          "t", {.rows = config.scheme == "allreduce" ? kRows : 0, .dim = kDim, .init = normal(1)});
+      std::vector<size_t> keys;
+      for (size_t i = 0; i < kRows; ++i) keys.insert(keys.end(), {i, i / 3});
+      for (size_t key = 0; key < kRows; key += 2) table.push({key}, std::vector<float>(kDim, 1));
+      run.step();
+      run.count_rows(table);  // waits for all pushes
+      std::vector<float> rows(keys.size() * kDim);
+      table.pull_into(keys, rows);
+      for (size_t i = 0; i < keys.size(); ++i) {
+        EXPECT_TRUE(
+            std::ranges::equal(std::span(rows).subspan(i * kDim, kDim), table.pull({keys[i]})[0]));
+      }
+      EXPECT_THROW(table.pull_into({0}, rows), Error);
+    });
+  }
+}
+
 TEST(Lookup, Creates_no_row) {
   for_each_table_config(
       [](const Config& config) { EXPECT_EQ(rows_after_reading(config, &Table::lookup), 0U); });
