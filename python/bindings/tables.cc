@@ -132,11 +132,29 @@ nb::object array_for(const ReadyArray<int64_t>& ids, size_t dim, const NumPy& nu
 }
 
 // The engine gives each distinct row once, whereas an array needs a row for every id.
-void copy_rows(const Pulled& rows, const PythonArray<float>& out) {
-  if (rows.size() == 0) return;
+void copy_rows(const Pulled& rows, size_t first, size_t count, const PythonArray<float>& out) {
+  if (count == 0) return;
+  if (first > rows.size() || count > rows.size() - first) throw nb::index_error("too few rows");
   const size_t dim = rows[0].size();
-  float* const to = out.exactly(rows.size() * dim).data();
-  for (size_t i = 0; i < rows.size(); ++i) copy_row(rows[i], to + i * dim);
+  float* const to = out.exactly(count * dim).data();
+  for (size_t i = 0; i < count; ++i) copy_row(rows[first + i], to + i * dim);
+}
+
+// Adds the rows of each bag to its sum. The bags follow each other from the row `first` on.
+void sum_bags(const Pulled& rows, size_t first, nb::handle length_array, nb::handle sum_array) {
+  if (rows.size() == 0) return;
+  const Ids lengths(length_array);
+  const PythonArray<float> out(sum_array);
+  const size_t dim = rows[0].size();
+  float* sum = out.exactly(lengths.all().size() * dim).data();
+  const auto add = vec().add;
+  for (const int64_t length : lengths.all()) {
+    if (first > rows.size() || static_cast<size_t>(length) > rows.size() - first)
+      throw nb::index_error("too few rows");
+    for (const size_t end = first + static_cast<size_t>(length); first < end; ++first)
+      add(sum, rows[first].data(), dim);
+    sum += dim;
+  }
 }
 
 // Returns None if the ids need conversion.
@@ -170,7 +188,7 @@ nb::object pull_tables(PythonWorker& self, const NumPy& numpy, const std::vector
     for (size_t i = 0; i < parts.size(); ++i)
       keys.push_back({self.tables().at(std::get<0>(parts[i])), ids[i].all()});
     const std::vector<Pulled> rows = is_lookup ? run.lookup(keys) : run.pull(keys);
-    for (size_t i = 0; i < parts.size(); ++i) copy_rows(rows[i], outs[i]);
+    for (size_t i = 0; i < parts.size(); ++i) copy_rows(rows[i], 0, rows[i].size(), outs[i]);
   });
   return results;
 }
@@ -222,16 +240,29 @@ bool push_tables(PythonWorker& self, const NumPy& numpy, const std::vector<PushP
 }
 
 // Each part is a table's number and an array of int64.
-void prefetch_tables(PythonWorker& self, const std::vector<std::tuple<size_t, nb::object>>& parts,
-                     uint32_t steps) {
+using IdParts = std::vector<std::tuple<size_t, nb::object>>;
+
+// Calls work(run, keys) with the keys of these parts.
+template <class Work>
+auto call_with_keys(PythonWorker& self, const IdParts& parts, const Work& work) {
   std::deque<Ids> ids;
   for (const auto& [table, id_array] : parts) ids.emplace_back(id_array);
-  self.call_for_effect([&](Run& run) {
+  return self.call([&](Run& run) {
     std::vector<TableKeys> keys;
     for (size_t i = 0; i < parts.size(); ++i)
       keys.push_back({self.tables().at(std::get<0>(parts[i])), ids[i].all()});
-    run.prefetch(keys, steps);
+    return work(run, keys);
   });
+}
+
+void prefetch_tables(PythonWorker& self, const IdParts& parts, uint32_t steps) {
+  call_with_keys(self, parts,
+                 [&](Run& run, auto& keys) { return run.prefetch(keys, steps), true; });
+}
+
+// Leaves the rows in the engine's buffers, for a caller that may only need their sums.
+std::vector<Pulled> pull_buffers(PythonWorker& self, const IdParts& parts) {
+  return call_with_keys(self, parts, [](Run& run, auto& keys) { return run.pull(keys); });
 }
 
 nb::ndarray<nb::numpy, int64_t> id_array_of(std::vector<int64_t> ids) {
@@ -265,11 +296,18 @@ void hash_strings(const nb::list& strings, nb::handle id_array) {
 
 void bind_tables(nb::module_& m, nb::class_<PythonWorker>& worker) {
   nb::class_<NumPy>(m, "NumPy").def(nb::init<>());
+  nb::class_<Pulled>(m, "Pulled")
+      .def("copy_rows",
+           [](const Pulled& rows, size_t first, size_t count, nb::handle out) {
+             copy_rows(rows, first, count, PythonArray<float>(out));
+           })
+      .def("sum_bags", sum_bags);
   worker.def("table", declare_table)
       .def("pull", pull_rows, nb::arg(), nb::arg(), nb::arg(), nb::arg().none())
       .def("push", push_rows, nb::arg(), nb::arg(), nb::arg(), nb::arg(), nb::arg().none(),
            nb::arg().none())
       .def("pull_tables", pull_tables)
+      .def("pull_buffers", pull_buffers)
       .def("push_tables", push_tables)
       .def("prefetch_tables", prefetch_tables);
   worker.def("set_learning_rate", [](PythonWorker& self, size_t table, double rate) {

@@ -91,6 +91,12 @@ def resolve_run(said: str, /) -> str: ...
 class NumPy:
     """What pull() and push() need of NumPy, looked up once."""
 
+class Pulled:
+    """The rows of a list of ids, in the engine's buffer."""
+    def copy_rows(self, first: int, count: int, rows: np.ndarray, /) -> None: ...
+    def sum_bags(self, first: int, lengths: np.ndarray, sums: np.ndarray, /) -> None:
+        """Adds the rows of each bag to its sum."""
+
 class Worker:
     """hemiola::Run of include/hemiola/run.h. A loop is a number for next() and leave()."""
     def __init__(self, name: str, scheme: str, seed: int, folder: str, resume: str | None,
@@ -120,6 +126,7 @@ class Worker:
     def pull_tables(self, numpy: NumPy, parts: Sequence[tuple[int, int, Any]], is_lookup: bool,
                     /) -> list[np.ndarray] | None:
         """Each part has the last three arguments of pull()."""
+    def pull_buffers(self, parts: Sequence[tuple[int, np.ndarray]], /) -> list[Pulled]: ...
     def push_tables(self, numpy: NumPy, parts: Sequence[tuple[int, int, bool, Any, Any]],
                     /) -> bool:
         """Each part has the last five arguments of push()."""

@@ -158,6 +158,11 @@ def pull_tables(engine: Engine, ids: Mapping[Table, Any],
     return dict(zip(ids, rows))
 
 
+def pull_buffers(engine: Engine, ids: Mapping[Table, np.ndarray]) -> list[_core.Pulled]:
+    """Like Run.pull() for vectors of int64, but it leaves the rows in the engine's buffers."""
+    return engine.call("pull_buffers", [(table._number, own) for table, own in ids.items()])
+
+
 def push_tables(engine: Engine, pushes: Mapping[Table, tuple[Any, Any]]) -> None:
     """Run.push()."""
     _check_tables(engine, pushes)

@@ -2,7 +2,7 @@
 
 A module holds only the declaration of its table. hemiola.torch.join() connects it to the tables of
 a job, and hemiola.torch.load_model() to those of a saved model. A look-up gets an ordinary tensor
-with a row for each id from there, and everything after that is plain autograd.
+with a row for each id or bag from there, and everything after that is plain autograd.
 """
 
 from typing import Any, Protocol
@@ -13,6 +13,7 @@ from ..._core import Error
 from ..._engine import whole_number
 from ..._parameter_server.declarations import Adagrad, RowOptimizer, normal
 from ..._parameter_server.table import Table
+from .bags import SumOfBags
 
 _ID_TYPES = (torch.int64, torch.uint64, torch.int32)
 
@@ -22,6 +23,10 @@ class RowSource(Protocol):
 
     def rows(self, name: str, ids: torch.Tensor, trains: bool) -> torch.Tensor:
         """A matrix with a row for each id. If it `trains`, its gradient will update the table."""
+
+    def sums(self, name: str, ids: torch.Tensor, lengths: torch.Tensor,
+             trains: bool) -> torch.Tensor:
+        """The same with a row for each bag: the sum of the rows of so many consecutive ids."""
 
     def table(self, name: str) -> Table:
         """The table of a running job."""
@@ -84,9 +89,11 @@ class TableModule(torch.nn.Module):
             raise Error(f"the ids for `{self.name}` are {_describe(ids)}, but must be a tensor of "
                         "int64, uint64 or int32 on the CPU; hemiola.hash_ids() converts strings")
 
+    def _trains(self) -> bool:
+        return self.training and not self._is_frozen and torch.is_grad_enabled()
+
     def _rows(self, ids: torch.Tensor) -> torch.Tensor:
-        trains = self.training and not self._is_frozen and torch.is_grad_enabled()
-        return self._connected_source().rows(self.name, ids, trains)
+        return self._connected_source().rows(self.name, ids, self._trains())
 
 
 class Embedding(TableModule):
@@ -109,22 +116,6 @@ class Embedding(TableModule):
         self._check_ids(input)
         rows = self._rows(input).view(*input.shape, self.dim)
         return rows.clone() if rows.requires_grad else rows  # a leaf could not be changed in place
-
-
-class _SumOfBags(torch.autograd.Function):
-    """Adds up consecutive rows. PyTorch's own backward pass would first sort their indices."""
-
-    @staticmethod
-    def forward(context: Any, rows: torch.Tensor, lengths: torch.Tensor) -> torch.Tensor:
-        context.save_for_backward(lengths)
-        if len(rows) == 0:
-            return rows.new_zeros(len(lengths), rows.shape[1])
-        return torch.nn.functional.embedding_bag(torch.arange(len(rows)), rows.detach(),
-                                                 lengths.cumsum(0) - lengths, mode="sum")
-
-    @staticmethod
-    def backward(context: Any, gradient: torch.Tensor) -> tuple[torch.Tensor, None]:
-        return gradient.contiguous().repeat_interleave(context.saved_tensors[0], dim=0), None
 
 
 class EmbeddingBag(TableModule):
@@ -156,11 +147,10 @@ class EmbeddingBag(TableModule):
         self._check_ids(input)
         lengths = self._lengths_of_bags(input, offsets)
         self._check_weights(input, per_sample_weights)
-        rows = self._rows(input)
         if per_sample_weights is not None:
-            rows = rows * per_sample_weights.reshape(-1, 1)
-        sums = _SumOfBags.apply(rows, lengths)
-        return sums if self.mode == "sum" else sums / lengths.clamp(min=1).unsqueeze(1)
+            return SumOfBags.apply(self._rows(input) * per_sample_weights.reshape(-1, 1), lengths)
+        sums = self._connected_source().sums(self.name, input, lengths, self._trains())
+        return sums.clone() if self.mode == "sum" else sums / lengths.clamp(min=1).unsqueeze(1)
 
     def _lengths_of_bags(self, ids: torch.Tensor, offsets: Any) -> torch.Tensor:
         if ids.ndim == 2 and offsets is None:

@@ -14,6 +14,7 @@ from ... import _core
 from ..._core import Error
 from ..._parameter_server.table import Table, init_fields
 from ..._runs import RunRecord
+from .bags import SumOfBags
 from .tables import flat_ids
 
 
@@ -50,3 +51,7 @@ class SavedRows:
                            self._seed, self._numbers[name], table.dim, flat[is_missing], initial)
         rows[is_missing] = initial
         return torch.from_numpy(rows)
+
+    def sums(self, name: str, ids: torch.Tensor, lengths: torch.Tensor,
+             trains: bool) -> torch.Tensor:
+        return SumOfBags.apply(self.rows(name, ids, trains), lengths)

@@ -3,6 +3,9 @@
 The rows of a look-up are a leaf of the autograd graph, so backward() leaves their gradient in
 `.grad`. At the end of a step the gradients of all look-ups are pushed together, so that a row takes
 one step of its optimizer however often the step has used it.
+
+For bags the leaf is their sums, which are added up straight from the engine's buffer. A matrix with
+a row for each id is many times larger, and new memory of that size costs page faults in every step.
 """
 
 import collections
@@ -12,10 +15,11 @@ from typing import Any, NamedTuple
 import numpy as np
 import torch
 
-from ..._core import Error
+from ..._core import Error, Pulled
 from ..._parameter_server.arrays import as_ids
-from ..._parameter_server.table import Table
+from ..._parameter_server.table import Table, pull_buffers
 from ..._run import Run
+from .bags import SumOfBags
 from .batch_ids import BatchIds, IdPlace
 
 
@@ -38,8 +42,8 @@ class _TableCalls:
     def look_up(self, name: str, ids: np.ndarray) -> np.ndarray:
         return self.tables[name].lookup(ids)
 
-    def pull(self, ids: Mapping[str, np.ndarray]) -> dict[str, np.ndarray]:
-        return {table.name: rows for table, rows in self._run.pull(self._by_table(ids)).items()}
+    def pull(self, ids: Mapping[str, np.ndarray]) -> dict[str, Pulled]:
+        return dict(zip(ids, pull_buffers(self._run._engine, self._by_table(ids))))
 
     def push(self, updates: Mapping[str, tuple[np.ndarray, np.ndarray]]) -> None:
         self._run.push(self._by_table(updates))
@@ -51,10 +55,17 @@ class _TableCalls:
         return {self.tables[name]: value for name, value in by_name.items()}
 
 
+class _PulledRows(NamedTuple):
+    ids: np.ndarray
+    buffer: Pulled
+    first: int  # where the rows of these ids begin in it
+
+
 class _LookUp(NamedTuple):
     name: str
     ids: np.ndarray
-    rows: torch.Tensor
+    leaf: torch.Tensor  # a row for each id, or for each bag
+    lengths: np.ndarray | None = None  # of the bags
 
 
 class JobTables:
@@ -65,9 +76,10 @@ class JobTables:
         self._batch: BatchIds | None = None  # in a micro-batch
         # The look-ups of the last micro-batch whose ids were a part of it. It is an ordered set.
         self._places: dict[tuple[str, IdPlace], None] = {}
-        self._pulled: dict[tuple[str, IdPlace | None], _LookUp] = {}  # ahead of the forward pass
+        self._pulled: dict[tuple[str, IdPlace | None], _PulledRows] = {}  # before the forward pass
         self._look_ups: list[_LookUp] = []  # of the current micro-batch
         self._weighted: list[tuple[_LookUp, float]] = []  # of the step's earlier micro-batches
+        self._gradients: dict[str, np.ndarray] = {}  # by table; memory that each push uses again
 
     def table(self, name: str) -> Table:
         return self._calls.tables[name]
@@ -78,14 +90,22 @@ class JobTables:
             if trains:  # an evaluation without eval() is harmless, but backward() would be lost
                 rows.requires_grad_().register_hook(lambda _: _refuse_backward(name))
             return rows
-        flat, place = flat_ids(ids), self._batch.place_of(ids)
-        if place:
-            self._places[name, place] = None
-        look_up = self._pulled.pop((name, place), None)
-        if look_up is None or not np.array_equal(look_up.ids, flat):
-            look_up = _LookUp(name, flat, torch.from_numpy(self._calls.pull({name: flat})[name]))
-        self._look_ups.append(look_up)
-        return look_up.rows.requires_grad_()
+        flat, buffer, first = self._pulled_rows(name, ids)
+        rows = np.empty((len(flat), self.table(name).dim), np.float32)
+        buffer.copy_rows(first, len(flat), rows)
+        self._look_ups.append(_LookUp(name, flat, torch.from_numpy(rows).requires_grad_()))
+        return self._look_ups[-1].leaf
+
+    def sums(self, name: str, ids: torch.Tensor, lengths: torch.Tensor,
+             trains: bool) -> torch.Tensor:
+        if not trains or self._batch is None:
+            return SumOfBags.apply(self.rows(name, ids, trains), lengths)
+        flat, buffer, first = self._pulled_rows(name, ids)
+        sums = np.zeros((len(lengths), self.table(name).dim), np.float32)
+        buffer.sum_bags(first, lengths.numpy(), sums)
+        leaf = torch.from_numpy(sums).requires_grad_()
+        self._look_ups.append(_LookUp(name, flat, leaf, lengths.numpy()))
+        return leaf
 
     def begin_pass(self) -> None:
         """The new pass may have other data, or may not train, so nothing is predicted at first."""
@@ -105,18 +125,19 @@ class JobTables:
         predicted, ids = self._predict(self._batch), collections.defaultdict(list)
         for (name, _), own in predicted.items():
             ids[name].append(own)
-        rows = self._calls.pull({name: _joined(parts) for name, parts in ids.items()})
+        buffers = self._calls.pull({name: _joined(parts) for name, parts in ids.items()})
+        taken = dict.fromkeys(ids, 0)
         for (name, place), own in predicted.items():
-            self._pulled[name, place] = _LookUp(name, own, torch.from_numpy(rows[name][:len(own)]))
-            rows[name] = rows[name][len(own):]
+            self._pulled[name, place] = _PulledRows(own, buffers[name], taken[name])
+            taken[name] += len(own)
         self._places = {}
 
     def end_micro_batch(self, weight: float) -> None:
         """Keeps the micro-batch's gradients, which count with this weight."""
         self._weighted += [(look_up, weight) for look_up in self._look_ups
-                           if weight > 0 and look_up.rows.grad is not None]
-        for name, _, rows in self._look_ups:
-            rows.register_hook(lambda _, name=name: _refuse_backward(name))
+                           if weight > 0 and look_up.leaf.grad is not None]
+        for name, _, leaf, _ in self._look_ups:
+            leaf.register_hook(lambda _, name=name: _refuse_backward(name))
         self._batch, self._pulled, self._look_ups = None, {}, []
 
     @property
@@ -126,18 +147,44 @@ class JobTables:
 
     def push(self, factor: float) -> None:
         """Pushes the weighted sum of the step's gradients times `factor`."""
-        ids, gradients = collections.defaultdict(list), collections.defaultdict(list)
-        for (name, own, rows), weight in self._weighted:
-            gradient, scale = rows.grad.detach(), np.float32(weight * factor)
-            ids[name].append(own)
-            gradients[name].append((gradient if scale == 1 else gradient * float(scale)).numpy())
+        by_table = collections.defaultdict(list)
+        for look_up, weight in self._weighted:
+            by_table[look_up.name].append((look_up, float(np.float32(weight * factor))))
         self._weighted = []
-        self._calls.push({name: (_joined(ids[name]), _joined(gradients[name])) for name in ids})
+        self._calls.push({name: self._update_of(name, scaled) for name, scaled in by_table.items()})
 
     def abandon_step(self) -> None:
         """Forgets a step that an exception has ended."""
         self.end_micro_batch(0)
         self._weighted = []
+
+    def _pulled_rows(self, name: str, ids: torch.Tensor) -> _PulledRows:
+        """Pulls the rows, unless they were predicted."""
+        flat, place = flat_ids(ids), self._batch.place_of(ids)
+        if place:
+            self._places[name, place] = None
+        pulled = self._pulled.pop((name, place), None)
+        if pulled is not None and np.array_equal(pulled.ids, flat):
+            return pulled
+        return _PulledRows(flat, self._calls.pull({name: flat})[name], 0)
+
+    def _update_of(self, name: str,
+                   scaled: Sequence[tuple[_LookUp, float]]) -> tuple[np.ndarray, np.ndarray]:
+        """The ids of a table's look-ups, and for each its gradient times its look-up's scale."""
+        ids = _joined([look_up.ids for look_up, _ in scaled])
+        if len(scaled) == 1 and scaled[0][0].lengths is None and scaled[0][1] == 1:
+            return ids, scaled[0][0].leaf.grad.detach().numpy()
+        if name not in self._gradients or len(self._gradients[name]) < len(ids):
+            self._gradients[name] = np.empty((len(ids), self.table(name).dim), np.float32)
+        rest = self._gradients[name]
+        for (_, own, leaf, lengths), scale in scaled:
+            part, rest = rest[:len(own)], rest[len(own):]
+            if lengths is None:
+                torch.mul(leaf.grad.detach(), scale, out=torch.from_numpy(part))
+            else:  # in its default mode, take() would write to a temporary array first
+                bags = np.arange(len(lengths)).repeat(lengths)
+                (leaf.grad.detach() * scale).numpy().take(bags, axis=0, out=part, mode="clip")
+        return ids, self._gradients[name][:len(ids)]
 
     def _predict(self, batch: BatchIds) -> dict[tuple[str, IdPlace], np.ndarray]:
         return {(name, place): flat_ids(ids) for name, place in self._places
