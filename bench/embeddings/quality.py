@@ -1,10 +1,13 @@
 #!/usr/bin/env python3
 """Does the click model learn as well on several nodes as on one, and can it outgrow a node?
 
-usage: bench/embeddings/quality.py [CASE ...] [--seed N]    in a Python with Hemiola and PyTorch
+usage: bench/embeddings/quality.py [CASE ...] [--seed N] [--schemes S ...]
+
+It needs a Python with Hemiola and PyTorch. The cases are:
 
   nodes   The log loss on 200,000 held-out clicks after training on 500,000: on one node, on four,
           and on four of which the leader is killed half way.
+  schemes The same log loss on one node, and on four under each of --schemes (diloco and gossip).
   large   Tables that are larger than cluster.memory_mb, so that one node must give up. They train
           on four nodes, resume on five for a short epoch, and must give the same predictions from
           the saved model. This takes 7 GB of memory and 10 GB of disk space.
@@ -54,6 +57,18 @@ def compare_nodes(folder: Path, seed: int) -> bool:
     return lost == 1 and all(abs(ratio - 1) <= 0.005 for ratio in ratios.values())
 
 
+def compare_schemes(folder: Path, seed: int, schemes: list[str]) -> bool:
+    arguments = ("--examples", 500_000, "--seed", seed)
+    one = train(folder / "reference", 1, *arguments)["log_loss"]
+    for scheme in schemes:
+        four = train(folder / scheme, 4, *arguments, options=(f"sync.scheme={scheme}",))
+        if four["exit_code"] != 0:
+            return False
+        print(f"log loss: {one:.5f} on one node, {four['log_loss']:.5f} on four under {scheme}")
+        print(f"RESULT click_log_loss_{scheme} {four['log_loss'] / one:.4f} ratio -")
+    return True
+
+
 def outgrow_a_node(folder: Path, seed: int) -> bool:
     common = ("--held-out", 4096, "--dim", LARGE_DIM, "--seed", seed)
     limits = (f"cluster.memory_mb={MEMORY_MB}", "sync.cache_mb=64", "sync.copies=1")
@@ -77,13 +92,15 @@ def outgrow_a_node(folder: Path, seed: int) -> bool:
 
 
 def main() -> int:
-    cases = {"nodes": compare_nodes, "large": outgrow_a_node}
+    cases = {"nodes": compare_nodes, "large": outgrow_a_node,
+             "schemes": lambda folder, seed: compare_schemes(folder, seed, arguments.schemes)}
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("cases", nargs="*", metavar="CASE", help=" or ".join(cases))
     parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument("--schemes", nargs="+", default=["diloco", "gossip"], metavar="S")
     arguments = parser.parse_args()
     if not set(arguments.cases) <= set(cases):
-        parser.error(f"the cases are {' and '.join(cases)}")
+        parser.error(f"the cases are {', '.join(cases)}")
     torch.set_num_threads(1)  # as in the jobs, so that the predictions round alike
     with tempfile.TemporaryDirectory() as folder:
         passed = [cases[name](Path(folder), arguments.seed) for name in arguments.cases or cases]

@@ -45,7 +45,7 @@ def predictions_of(model):
     return model(torch.arange(600).view(-1, 3) * -(2**53 + 1)).tolist()
 
 
-def train(epochs, kills=False):
+def train(epochs, kills=False, **options):
     """With `kills`, node 0 fails in the second epoch, and its replacement trains in the third."""
     is_replacement = kills and os.environ["HEMIOLA_RESTARTS"] != "0"
     is_doomed = kills and os.environ["RANK"] == "0" and not is_replacement
@@ -53,7 +53,8 @@ def train(epochs, kills=False):
     model = Model()
     optimizer = torch.optim.Adam(model.parameters())
     scheduler = torch.optim.lr_scheduler.OneCycleLR(optimizer, 0.02, MOST_EPOCHS * STEPS)
-    with hemiola.torch.join(model, optimizer, state=[scheduler], name=NAME, seed=5) as run:
+    with hemiola.torch.join(model, optimizer, state=[scheduler], name=NAME, seed=5,
+                            **options) as run:
         loader = run.loader(clicks(BATCH_SIZE * STEPS, seed=1), BATCH_SIZE)
         for epoch in run.epochs(epochs):
             model.train()

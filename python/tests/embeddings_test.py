@@ -283,7 +283,6 @@ def test_what_cannot_work_is_refused_with_its_name(join):
 
     for cause, arguments in {
             "exact": with_linear() | dict(scheme="exact"),
-            "gossip": with_linear() | dict(scheme="gossip"),
             "precision": with_linear() | dict(precision="float32"),
             "GradScaler": with_linear() | dict(state=[torch.amp.GradScaler("cpu")]),
             "no optimizer": with_linear() | dict(optimizer=None),
@@ -358,13 +357,14 @@ def test_a_job_starts_from_pretrained_vectors_and_its_export_checks_the_model(jo
             hemiola.torch.load_model(other, folder)
 
 
-def test_a_job_survives_a_kill_resumes_on_other_nodes_and_predicts_the_same_from_its_export():
-    def check_export():
-        model = embeddings_program.Model()
-        hemiola.torch.load_model(model, embeddings_program.NAME)
-        expected = json.loads(Path("predictions.json").read_text())
-        assert embeddings_program.predictions_of(model) == pytest.approx(expected, abs=1e-6)
+def check_export():
+    model = embeddings_program.Model()
+    hemiola.torch.load_model(model, embeddings_program.NAME)
+    expected = json.loads(Path("predictions.json").read_text())
+    assert embeddings_program.predictions_of(model) == pytest.approx(expected, abs=1e-6)
 
+
+def test_a_job_survives_a_kill_resumes_on_other_nodes_and_predicts_the_same_from_its_export():
     alone = embeddings_program.train(4)
     check_export()
     assert alone < 0.52  # guessing has 0.69, and the true odds have 0.49
@@ -374,6 +374,17 @@ def test_a_job_survives_a_kill_resumes_on_other_nodes_and_predicts_the_same_from
     assert Job(script, 4, nodes=3, options=["--resume"]).wait() == 0
     result = hemiola.load(embeddings_program.NAME).result
     assert result["epoch"] == 4 and result["log_loss"] == pytest.approx(alone, rel=0.005)
+    check_export()
+
+
+def test_a_job_whose_dense_part_is_averaged_survives_a_kill_resumes_and_predicts_the_same():
+    job = Job(embeddings_program.__file__, 3, "kill", nodes=2, options=["sync.scheme=diloco"])
+    assert job.wait() == 0
+    record = hemiola.load(embeddings_program.NAME)
+    assert record.summary["sync"].startswith("diloco")
+    assert record.summary["survived"]["nodes_lost"] == 1 and record.result["log_loss"] < 0.52
+    check_export()
+    assert embeddings_program.train(4, scheme="diloco", resume=True) < 0.52
     check_export()
 
 
