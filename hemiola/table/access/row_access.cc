@@ -89,8 +89,9 @@ void RowAccess::count_fetched(ReadTime time) {
 }
 
 FetchCall* RowAccess::begin_pull(ReadTime time, ReadKind kind, std::span<const Key> keys,
-                                 std::span<float> out) {
-  pull_ = {time, keys, out.data(), out.size() / keys.size()};
+                                 RowTargets out) {
+  // All keys are looked up at once, so that a push to the same keys can reuse the result.
+  pull_ = {time, keys, finder_.find(keys, copies_while_finding() ? &out : nullptr), out};
   fetch_.needed = time.needed;
   // All rows of a dense table exist, so a look-up may as well subscribe to them.
   fetch_.kind = table_.options.spec.sparse() ? kind : ReadKind::pull;
@@ -108,12 +109,11 @@ FetchCall* RowAccess::pull_parts() {
   const auto copy = vec().copy;
   for (; !pull_.keys.empty(); finish_part()) {
     const std::span<const Key> keys = pull_.keys.first(std::min(longest, pull_.keys.size()));
-    find_own(keys, false);
+    own_ = pull_.own.first(keys.size());
     list_remote_keys(pull_.time, keys);
-    find_copies(pull_.time,
-                [&, out = pull_.out, columns = pull_.columns](size_t position, uint32_t slot) {
-                  copy(out + position * columns, cache_.value(slot), columns);
-                });
+    find_copies(pull_.time, [&, out = pull_.out](size_t position, uint32_t slot) {
+      copy(out[position], cache_.value(slot), out.columns);
+    });
     if (missing_rows() > 0) return &fetch_;
   }
   return nullptr;
@@ -123,23 +123,23 @@ FetchCall* RowAccess::pull_parts() {
 void RowAccess::finish_part() {
   const auto copy = vec().copy;
   const std::span<const Key> keys = pull_.keys.first(own_.size());
-  const size_t columns = pull_.columns;
-  float* const out = pull_.out;
-  pull_.keys = pull_.keys.subspan(keys.size());
-  pull_.out += keys.size() * columns;
+  const RowTargets out = pull_.out;
+  pull_ = {pull_.time, pull_.keys.subspan(keys.size()), pull_.own.subspan(keys.size()),
+           out.after(keys.size())};
   if (!fetch_.keys.empty()) {
     const auto guard = cache_.lock_shared();
     for (size_t i = 0; i < fetch_.keys.size(); ++i) {
-      copy(out + fetched_positions_[i] * columns, fetch_.rows[i], columns);
+      copy(out[fetched_positions_[i]], fetch_.rows[i], out.columns);
       cache_.entry(fetch_.slots[i]).pins.fetch_sub(1, std::memory_order_release);
     }
   }
+  const bool are_copied = copies_while_finding();
   for (size_t i = 0; i < keys.size(); ++i) {
-    if (i + kPrefetchDistance < keys.size())
-      prefetch_row(own_[i + kPrefetchDistance].values, columns);
-    if (!is_in_place(own_[i].partition)) continue;
+    if (!are_copied && i + kPrefetchDistance < keys.size())
+      prefetch_row(own_[i + kPrefetchDistance].values, out.columns);
+    if (!is_in_place(own_[i].partition) || (are_copied && own_[i].values)) continue;
     if (own_[i].values == nullptr) initialise_row(table_.options.spec, keys[i], initial_);
-    copy(out + i * columns, own_[i].values ? own_[i].values : initial_.data(), columns);
+    copy(out[i], own_[i].values ? own_[i].values : initial_.data(), out.columns);
   }
 }
 
@@ -171,21 +171,27 @@ void RowAccess::rows(ReadTime time, std::span<const Key> keys, Access access,
   }
 }
 
-// The sums are in the order of distinct_.keys().
-std::span<const float> RowAccess::sum_repeated(std::span<const float> updates) {
+// Only the updates of keys that repeat are copied.
+void RowAccess::sum_repeated(std::span<const float> updates) {
   const std::span<const uint32_t> places = distinct_.places();
-  if (distinct_.keys().size() == places.size()) return updates;
-  const size_t length = table_.format.pushed_length();
-  if (sums_.size() < distinct_.keys().size() * length)
-    sums_.resize(distinct_.keys().size() * length);
+  const size_t distinct = distinct_.keys().size(), length = table_.format.pushed_length();
+  const size_t most_sums = std::min(distinct, places.size() - distinct);
+  if (sums_.size() < most_sums * length) sums_.resize(most_sums * length);
+  distinct_.find_repetitions();
+  updates_.resize(distinct);
+  for (size_t place = 0; place < distinct; ++place)
+    updates_[place] = &updates[distinct_.first_positions()[place] * length];
+  sum_of_.assign(distinct, nullptr);
   const VecKernels& kernels = vec();
-  for (size_t i = 0, begun = 0; i < places.size(); ++i) {
-    const bool is_first = places[i] == begun;
-    begun += is_first ? 1 : 0;
-    (is_first ? kernels.copy : kernels.add)(&sums_[places[i] * length], &updates[i * length],
-                                            length);
+  size_t sums = 0;
+  for (const uint32_t position : distinct_.repetitions()) {
+    const uint32_t place = places[position];
+    if (sum_of_[place] == nullptr) {
+      kernels.copy(sum_of_[place] = &sums_[sums++ * length], updates_[place], length);
+      updates_[place] = sum_of_[place];
+    }
+    kernels.add(sum_of_[place], &updates[position * length], length);
   }
-  return sums_;
 }
 
 void RowAccess::prepare_push(ReadTime time, std::span<const Key> keys) {
@@ -196,12 +202,12 @@ void RowAccess::prepare_push(ReadTime time, std::span<const Key> keys) {
   rows(time, distinct_.keys(), Access::read, pointers_);
 }
 
-void RowAccess::push(std::span<const Key>, std::span<const float> all_updates, OptimizerStep step,
+void RowAccess::push(std::span<const Key>, std::span<const float> updates, OptimizerStep step,
                      TablePush* report) {
   const RowFormat& format = table_.format;
   const size_t length = format.pushed_length();
   const std::span<const Key> keys = distinct_.keys();
-  const std::span<const float> updates = sum_repeated(all_updates);
+  sum_repeated(updates);
   find_own(keys, true);
   const bool reports = reports_changes();
   RemoteUpdates* const remote = report ? &report->remote : nullptr;
@@ -212,13 +218,13 @@ void RowAccess::push(std::span<const Key>, std::span<const float> all_updates, O
     if (i + kPrefetchDistance < keys.size())
       prefetch_row(own_[i + kPrefetchDistance].values, format.length());
     if (!is_in_place(own_[i].partition)) {
-      copy(&remote->values[remote->keys.size() * length], &updates[i * length], length);
+      copy(&remote->values[remote->keys.size() * length], updates_[i], length);
       remote->keys.push_back(keys[i]);
       continue;
     }
     if (own_[i].values == nullptr) continue;  // it is not admitted yet
     const LatchGuard guard(*table_.latches, own_[i].values);
-    format.apply(format.pushed_kind(), step, own_[i].values, &updates[i * length]);
+    format.apply(format.pushed_kind(), step, own_[i].values, updates_[i]);
     if (reports) report->owned.push_back(own_[i]);
   }
   if (report == nullptr) return;

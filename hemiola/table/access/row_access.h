@@ -18,7 +18,7 @@ class RowAccess final : public TableAccess {
   ~RowAccess() override;
 
   FetchCall* begin_pull(ReadTime time, ReadKind kind, std::span<const Key> keys,
-                        std::span<float> out) override;
+                        RowTargets out) override;
   FetchCall* continue_pull() override;
   void prepare_push(ReadTime time, std::span<const Key> keys) override;
   void push(std::span<const Key> keys, std::span<const float> updates, OptimizerStep step,
@@ -42,6 +42,8 @@ class RowAccess final : public TableAccess {
   bool reports_changes() const {
     return tables_.place().nodes > 1 && (tables_.has_backups || table_.policy.has_subscriptions());
   }
+  // A pull that may wait copies this node's rows afterwards, when they are fresher.
+  bool copies_while_finding() const { return table_.is_local && table_.options.spec.sparse(); }
   // Fills own_. With `creates` it may create missing rows.
   void find_own(std::span<const Key> keys, bool creates);
   void list_remote_keys(ReadTime time, std::span<const Key> keys);
@@ -54,8 +56,8 @@ class RowAccess final : public TableAccess {
   // Reads parts of `pull_` until one has to wait for `fetch_`, and returns that.
   FetchCall* pull_parts();
   void finish_part();
-  // Returns one update for each distinct key: the sum of its updates.
-  std::span<const float> sum_repeated(std::span<const float> updates);
+  // Fills updates_.
+  void sum_repeated(std::span<const float> updates);
 
   TableSet& tables_;
   NodeTable& table_;
@@ -70,8 +72,8 @@ class RowAccess final : public TableAccess {
   struct Pull {
     ReadTime time;
     std::span<const Key> keys;
-    float* out = nullptr;
-    size_t columns = 0;
+    std::span<const OwnedRow> own;  // by key
+    RowTargets out;
   } pull_;
 
   // Scratch space. Positions are those in the caller's list of keys.
@@ -80,6 +82,8 @@ class RowAccess final : public TableAccess {
   std::vector<uint32_t> remote_positions_;
   std::vector<uint32_t> slots_;
   std::vector<uint32_t> fetched_positions_;
+  std::vector<const float*> updates_;  // by distinct key: the sum of its updates
+  std::vector<float*> sum_of_;         // by distinct key: its part of sums_, if it repeats
   std::vector<float> sums_;
   std::vector<float> initial_;
   std::vector<float*> pointers_;
