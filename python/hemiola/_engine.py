@@ -107,7 +107,8 @@ class Engine:
         if worker is None or self._process != _this_process[-1]:
             if isinstance(self._ending, JobEnded):
                 raise self._ending
-            raise Error("this run has ended, or belongs to another process; call hemiola.join()")
+            raise Error("this run has ended, or belongs to another process; call hemiola.join() "
+                        "again, or load its saved model")
         try:
             return getattr(worker, method)(*arguments)
         except BaseException as error:

@@ -151,4 +151,7 @@ def load(run: str | os.PathLike) -> RunRecord:
     path = Path(run) if is_run(Path(run)) else Path(_core.resolve_run(os.fspath(run)))
     if is_run(path):
         return RunRecord(path.resolve())
+    if Path(run).is_file():
+        raise Error(f"{os.fspath(run)} is a file, but the model and its tables are in the run's "
+                    "folder; pass that, or the name of the job")
     raise Error(f"there is no run {os.fspath(run)}; hemiola.runs() lists those in ./runs")

@@ -51,7 +51,7 @@ class SavedTable:
 
     @property
     def rows(self) -> int | None:
-        """As declared, so None for a sparse table."""
+        """The `rows` that run.table() was given, or None if the table takes any ids."""
         return self._mapped.rows() or None
 
     def contains(self, ids: Any) -> np.ndarray:

@@ -5,6 +5,7 @@ a job, and hemiola.torch.load_model() to those of a saved model. A look-up gets 
 with a row for each id or bag from there, and everything after that is plain autograd.
 """
 
+import inspect
 from typing import Any, Protocol
 
 import torch
@@ -13,6 +14,7 @@ from ..._core import Error
 from ..._engine import whole_number
 from ..._parameter_server.declarations import Adagrad, RowOptimizer, normal
 from ..._parameter_server.table import Table
+from ..._run import Run
 from .bags import SumOfBags
 
 _ID_TYPES = (torch.int64, torch.uint64, torch.int32)
@@ -55,6 +57,9 @@ class TableModule(torch.nn.Module):
         if not isinstance(optimizer, RowOptimizer):
             raise Error(f"the optimizer of `{name}` must be hemiola.SGD(...), Adagrad(...), "
                         f"RowwiseAdagrad(...) or Adam(...), not {optimizer!r}")
+        for option in options.keys() - inspect.signature(Run.table).parameters.keys():
+            raise Error(f"the embedding `{name}` has no option `{option}`; it takes those of "
+                        "run.table(), such as `rows` and `admit_after`")
         self.name = name
         self.dim = whole_number(dim, f"`dim` of `{name}`", 1)
         self.declaration = {"dim": self.dim, "optimizer": optimizer, "init": init, **options}
@@ -80,8 +85,8 @@ class TableModule(torch.nn.Module):
 
     def _connected_source(self) -> RowSource:
         if self.source is None:
-            raise Error(f"the embedding `{self.name}` has no rows yet; first pass its model to "
-                        "hemiola.torch.join() or hemiola.torch.load_model()")
+            raise Error(f"the embedding `{self.name}` has no rows yet, or is a copy; first pass its "
+                        "model to hemiola.torch.join() or hemiola.torch.load_model()")
         return self.source
 
     def _check_ids(self, ids: Any) -> None:

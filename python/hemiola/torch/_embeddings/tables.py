@@ -1,4 +1,4 @@
-"""Gives the embeddings of a model the rows of a running job, and pushes their gradients.
+"""Fetches rows from the job's tables for a model's embeddings, and pushes their gradients.
 
 The rows of a look-up are a leaf of the autograd graph, so backward() leaves their gradient in
 `.grad`. At the end of a step the gradients of all look-ups are pushed together, so that a row takes
@@ -193,5 +193,5 @@ class JobTables:
 
 def _refuse_backward(name: str) -> None:
     raise Error(f"backward() has reached rows of `{name}` that cannot be trained; look them up and "
-                "call backward() in the same turn of `for ... in step`, or call eval() on the "
+                "call backward() in the same iteration of `for ... in step`, or call eval() on the "
                 "embedding")

@@ -1,7 +1,7 @@
 """The Run of a model with embeddings, whose rows are in tables."""
 
 import os
-from collections.abc import Sequence
+from collections.abc import Generator, Sequence
 from typing import Any
 
 import torch
@@ -68,6 +68,13 @@ class TableRun(Run):
     @property
     def is_up_to_date(self) -> bool:
         return True  # a new process reads the job's current values like any other
+
+    def shard(self, *arguments: Any, **options: Any) -> Generator[Any, None, None]:
+        """As hemiola.torch.Run.shard(), but not inside a loop over a loader."""
+        if self._block is not None:
+            raise Error("a model with embeddings cannot be evaluated with shard() inside a loop "
+                        "over a loader, where each node takes its own steps; do it after the pass")
+        return super().shard(*arguments, **options)
 
     def _make_loader(self, dataset: Any, options: LoaderOptions) -> Loader:
         return TableLoader(self._training, dataset, options)
