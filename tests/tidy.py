@@ -164,7 +164,6 @@ EXCEPTIONS = {
     "hemiola/table/recovery/handover.cc": "needs peers: tests/tables/table_survival_test.cc",
     "hemiola/table/recovery/lost_rows.cc": "needs peers: tests/tables/table_survival_test.cc",
     "hemiola/table/recovery/recovery.cc": "needs peers: tests/tables/table_survival_test.cc",
-    "hemiola/table/recovery/replicator.cc": "needs peers: tests/tables/table_survival_test.cc",
     "hemiola/table/recovery/snapshot.cc": "needs peers: tests/tables/table_survival_test.cc",
     "hemiola/table/rotation/rotated_backups.cc": "needs peers: tests/tables/table_survival_test.cc",
     "hemiola/table/rotation/rotation.cc": "needs peers: tests/tables/placement_sweep_test.cc",

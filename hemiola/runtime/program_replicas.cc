@@ -85,6 +85,10 @@ void ProgramReplicas::step(WorkerGeneration& generation, uint64_t examples) {
   if (!are_in_use() || !averaging.is_running) return;
   const AverageRule& rule = generation.node.borrowed_replicas->options().rule;
   if (generation.place().workers() == 1 && !rule.has_outer_optimizer()) return;
+  // A loop over blocks also takes steps if it only evaluates. They must not start rounds, in which
+  // momentum would move the model.
+  has_changed_ = has_changed_ || declared_.exact_steps() || hash() != hash_after_mean_;
+  if (!has_changed_) return;
   StepCall call;
   call.examples = examples;
   averaging.waited = averaging.waited + lend(generation, call);
@@ -123,16 +127,17 @@ bool ProgramReplicas::average(WorkerGeneration& generation) {
   MeanCall call;
   call.are_equal = hashes_are_equal(std::span(sums).subspan(2), generation.place().workers());
   call.has_model = has_model_;
-  const bool has_changed = sums[1] > 0;
-  if (!call.are_equal || has_changed || !averaging.is_running) {
+  const bool any_has_changed = sums[1] > 0;
+  if (!call.are_equal || any_has_changed || !averaging.is_running) {
     averaging.waited = averaging.waited + lend(generation, call);
     averaging.is_running = true;
     if (!std::exchange(has_model_, true)) remember_until(UINT32_MAX);
     averaging.rounds = std::move(call.reasons);
     generation.sum({});  // nobody may take a step while the mean is incomplete on another node
   }
+  has_changed_ = false;
   hash_after_mean_ = call.are_equal ? own_hash : hash();
-  return has_changed;
+  return any_has_changed;
 }
 
 void ProgramReplicas::prepare_saving(WorkerGeneration& generation) {

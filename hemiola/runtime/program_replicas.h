@@ -73,6 +73,7 @@ class ProgramReplicas {
   ProgramPosition& position_;
   bool has_model_ = true;  // false in a process that has joined, until its first mean
   uint64_t hash_after_mean_ = 0;
+  bool has_changed_ = false;                       // since then, as far as step() has seen
   std::vector<std::vector<float>> before_replay_;  // by replica; empty unless it is catching up
   uint32_t replay_ends_at_ = 0;                    // the pass at which it will have caught up
 };

@@ -130,6 +130,20 @@ TEST(UserProgram, An_edit_of_a_replica_counts_once_although_a_new_process_replay
   }
 }
 
+TEST(UserProgram, An_evaluation_does_not_move_a_replica_or_count_as_training) {
+  simulate(silent({.nodes = 2, .scheme = "diloco(2)"}), [](hemiola::Run& run) {
+    std::vector<float> x(1);
+    run.replica("x", x);
+    for ([[maybe_unused]] const int epoch : run.epochs(1)) {
+      for ([[maybe_unused]] const Examples block : run.blocks(40, 1)) x[0] += 1;
+      const float trained = x[0];
+      for ([[maybe_unused]] const Examples block : run.blocks(30, 1)) EXPECT_EQ(x[0], trained);
+    }
+    EXPECT_EQ(run.history().back().samples, 40u);
+    run.finish();
+  });
+}
+
 TEST(UserProgram, Statistics_that_are_constant_stay_as_they_are) {
   simulate(silent({.nodes = 3, .workers = 2, .scheme = "gossip"}), [](hemiola::Run& run) {
     const std::vector<float> initial = {0, std::numeric_limits<float>::lowest(), 0.1f};

@@ -85,8 +85,8 @@ class TableModule(torch.nn.Module):
 
     def _connected_source(self) -> RowSource:
         if self.source is None:
-            raise Error(f"the embedding `{self.name}` has no rows yet, or is a copy; first pass its "
-                        "model to hemiola.torch.join() or hemiola.torch.load_model()")
+            raise Error(f"the embedding `{self.name}` has no rows yet, or is a copy; first pass "
+                        "its model to hemiola.torch.join() or hemiola.torch.load_model()")
         return self.source
 
     def _check_ids(self, ids: Any) -> None:
