@@ -31,7 +31,7 @@ MeanInPlace::MeanInPlace(ReplicaSet& replicas, bool membership_changed)
       of_momentum_(reduction_for(replicas, kLaneOfOuterMomentum, replicas.values())),
       statistics_(count_statistics(replicas)) {
   // Statistics include constants, such as an attention mask that is filled with the lowest float.
-  of_statistics_.use_double_precision();
+  of_statistics_.combine_means_exactly();
 }
 
 bool MeanInPlace::begin(std::vector<Part> parts, bool are_equal, Outbox& out) {
@@ -71,7 +71,7 @@ void MeanInPlace::begin_statistics(Outbox& out) {
     statistics_[i] = static_cast<float>(sums[i] / std::max(models, 1.0));
   }
   require_finite(statistics_);
-  of_statistics_.begin(statistics_, models > 0 ? 1 : 0, out);
+  of_statistics_.begin(statistics_, models, out);
 }
 
 void MeanInPlace::begin_momentum(Outbox& out) {

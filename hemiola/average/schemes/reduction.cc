@@ -232,18 +232,21 @@ Bytes Reduction::mean(const ChunkHead& head, const Gathered& gathered, double ow
   const Chunk& chunk = chunks_[head.chunk];
   float* own = &values_[chunk.from];
   std::vector<const float*> parts;
+  std::vector<double> weights;
   for (uint32_t node = 0; node < place_.nodes; ++node) {
     const bool is_own = node == place_.self.value;
-    if ((is_own ? own_weight : weight_of(gathered.parts[node])) == 0) continue;
+    const double weight = is_own ? own_weight : weight_of(gathered.parts[node]);
+    if (weight == 0) continue;
+    if (combines_means_) weights.push_back(weight);
     parts.push_back(is_own ? own : floats_behind_head(gathered.parts[node]));
   }
   MutableBytes body(sizeof head + chunk.count * sizeof(float));
   std::memcpy(body.data(), &head, sizeof head);
   auto* mean = reinterpret_cast<float*>(body.data() + sizeof head);
-  if (uses_doubles_) {
+  if (combines_means_) {
     for (size_t i = 0; i < chunk.count; ++i) {
       double sum = 0;
-      for (const float* part : parts) sum += part[i];
+      for (size_t p = 0; p < parts.size(); ++p) sum += weights[p] * parts[p][i];
       mean[i] = own[i] = static_cast<float>(sum / head.weight);
     }
   } else {

@@ -53,9 +53,10 @@ class Reduction {
   // `values` until the round is complete, when they hold the mean. Returns true if it completes
   // immediately.
   bool begin(std::span<float> values, double weight, Outbox& out);
-  // Makes the sums use double precision, which is slower. They then cannot overflow, and a value
-  // that is equal on all nodes stays as it is. REQUIRES: there is no codec.
-  void use_double_precision() { uses_doubles_ = true; }
+  // From now on each node passes a mean to begin(), and not a sum, and the means are weighted in
+  // double precision. That is slower, but nothing can overflow, and a value that is equal on all
+  // nodes stays as it is. REQUIRES: there is no codec.
+  void combine_means_exactly() { combines_means_ = true; }
   bool busy() const { return busy_; }
 
   // Others have begun a round that this node has not begun.
@@ -125,7 +126,7 @@ class Reduction {
   std::map<uint32_t, Round> rounds_;  // begun by any node
   uint32_t round_ = 0;
   bool busy_ = false;
-  bool uses_doubles_ = false;
+  bool combines_means_ = false;
   std::span<float> values_;
   double own_weight_ = 0;
   double weight_ = 0;
