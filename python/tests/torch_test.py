@@ -340,7 +340,7 @@ def test_what_cannot_work_is_refused_with_its_name(join):
             "complex": dict(model=nn.Linear(1, 1, dtype=torch.complex64)),
             "LBFGS": dict(model=model, optimizer=torch.optim.LBFGS(model.parameters())),
             "none of": dict(model=nn.Linear(1, 1), optimizer=torch.optim.SGD(model.parameters())),
-            "gossip": dict(model=model, scheme="gossip"),
+            "bsp": dict(model=model, scheme="bsp"),
             "state_dict": dict(model=model, state=[3]),
             "state.0.f": dict(model=model, state=[Holder({"f": print})])}.items():
         with pytest.raises(hemiola.Error, match=cause):
