@@ -63,6 +63,7 @@ void run_epochs(Run& run, const Process& process, const std::function<double(int
   uint64_t examples = 0;
   run.state("examples", examples);
   for (const int epoch : run.epochs(static_cast<int>(process.trial.epochs))) {
+    process.life.awaits_model = false;
     if (examples != uint64_t{kCopyingExamples} * epoch) {
       process.watch.say_wrong(fmt::format("epoch {} began with the state {}", epoch, examples));
     }
@@ -147,6 +148,7 @@ void learn_by_copying(Run& run, const Process& process) {
   std::optional<NumberedTable> table;
   if (process.trial.averages()) {
     run.replica("weights", replica);
+    process.life.awaits_model = process.life.instance > process.trial.nodes;
   } else {
     TableShape shape{.rows = kFeatures};
     if (process.trial.sparse) shape.optimizer = sgd(kLearningRate);

@@ -22,7 +22,7 @@ constexpr uint32_t kCopyingExamples = 1536;  // in an epoch
 struct Process {
   const Trial& trial;
   Watch& watch;
-  const Life& life;
+  Life& life;
 };
 
 // Adds 1 to rows instead of learning, and records each addition in `ledger` (swarm_count.h). If the

@@ -135,8 +135,9 @@ void Watch::heard(Life& life, const Notice& notice) {
 }
 
 bool Watch::anyone_has_worked(const Membership& membership) const {
-  return std::any_of(lives_.begin(), lives_.end(),
-                     [&](const auto& who) { return who->started && present(*who, membership); });
+  return std::any_of(lives_.begin(), lives_.end(), [&](const auto& who) {
+    return who->started && !who->awaits_model && present(*who, membership);
+  });
 }
 
 bool Watch::anyone_stays_away() const {

@@ -26,10 +26,13 @@ namespace hemiola::swarm {
 // One process: a node may have several, one after the other.
 struct Life {
   NodeId node;
-  uint64_t instance = 0;          // numbers all processes of the job, from 1
-  Membership membership;          // latest membership that it knows
-  bool started = false;           // its workers have run
-  Generation started_under;       // latest membership under which they have
+  uint64_t instance = 0;     // numbers all processes of the job, from 1
+  Membership membership;     // latest membership that it knows
+  bool started = false;      // its workers have run
+  Generation started_under;  // latest membership under which they have
+  // It has joined a job whose replica is in the program's memory. There the workers already run
+  // while the model is on its way.
+  bool awaits_model = false;
   bool over = false;              // the job has ended for it
   bool fenced = false;            // the others have removed it while it was alive
   std::optional<Instant> died{};  // when it was killed
