@@ -68,10 +68,10 @@ TEST(Job, What_the_model_or_the_scheme_cannot_honour_is_refused) {
       error_of({"model.kind=dense", "train.momentum=0.9", "train.optimizer=adagrad"}),
       "`train.momentum` in the command line is only for train.optimizer = \"sgd\", but that is "
       "\"adagrad\"; leave it out");
-  EXPECT_EQ(
-      error_of({"cluster.nodes=2", "sync.scheme=gossip", "sync.outer_rate=1"}),
-      "`sync.outer_rate` in the command line is only for sync.scheme = \"outer\", but that is "
-      "\"gossip\"; leave it out");
+  EXPECT_EQ(error_of({"cluster.nodes=2", "sync.scheme=gossip", "sync.outer_rate=1"}),
+            "`sync.outer_rate` in the command line is only for sync.scheme = \"outer\" or "
+            "\"diloco\", but that is "
+            "\"gossip\"; leave it out");
   // Default values are accepted, also where they have no effect.
   EXPECT_EQ(error_of({"model.kind=dense", "model.margin=9", "train.learning_rate=auto"}), "");
 }

@@ -50,7 +50,7 @@ def test_unknown_scheme_lists_those_that_exist(hemiola):
 
 def test_a_scheme_of_averages_says_how_it_is_written(hemiola):
     said = hemiola.refused("train", hemiola.job, "sync.scheme=groups(4, 5)")
-    assert said.endswith("write groups(M) or groups(M, S) with 1 < S <= M")
+    assert said.endswith("write groups(M) or groups(M, S) with 1 < S <= M, or groups")
     said = hemiola.refused("train", hemiola.job, "sync.scheme=gossip", "sync.placement=intent")
     assert said == ('`sync.placement` in the command line is only for sync.scheme = "shared", '
                     '"bsp", "ssp", "essp" or "async", but that is "gossip"; leave it out')
