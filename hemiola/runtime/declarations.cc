@@ -447,7 +447,10 @@ std::unique_ptr<ReplicaSet> Declarations::make_replicas(const Place& place,
   AverageOptions options = config_.sync.average;
   options.edges = edges_of_topology(options.topology);
   options.seed = config_.seed;
-  if (borrows_replicas()) return std::make_unique<ReplicaSet>(std::move(memory), place, options);
+  if (borrows_replicas()) {
+    options.idle_workers_count = true;  // a program's replica is a dense model
+    return std::make_unique<ReplicaSet>(std::move(memory), place, options);
+  }
   check_memory(config_, specs(), memory_limit(config_));
   if (options.rule.merges()) {
     if (description_.examples == 0) {
