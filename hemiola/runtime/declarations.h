@@ -35,7 +35,7 @@ struct DeclaredTable {
 // A dense model in the program's own memory.
 struct DeclaredReplica {
   AveragedValues memory;
-  std::optional<TableId> table;  // has it in rows; a model of exact steps has none
+  std::optional<TableId> table;  // stores the replica in rows; none for a model of exact steps
 };
 
 struct DeclaredHook {

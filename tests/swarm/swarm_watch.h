@@ -30,8 +30,8 @@ struct Life {
   Membership membership;     // latest membership that it knows
   bool started = false;      // its workers have run
   Generation started_under;  // latest membership under which they have
-  // It has joined a job whose replica is in the program's memory. There the workers already run
-  // while the model is on its way.
+  // The process has joined a running job and has not received the model yet. If the replica is in
+  // the program's memory, the workers run before that, so `started` does not imply having a model.
   bool awaits_model = false;
   bool over = false;              // the job has ended for it
   bool fenced = false;            // the others have removed it while it was alive

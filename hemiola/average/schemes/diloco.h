@@ -30,9 +30,8 @@
 // Invariants:
 // - After the same rounds, the shared model and the momentum have the same bits on all nodes.
 // - The momentum is applied once in a round, however many workers contribute.
-// - A worker loses progress only if a single step of it is so long that it has not applied the
-// result
-//   of one round when the next goes ahead without it. Its replica is then reset to the shared
+// - A worker loses progress only if one of its steps is so long that it has not applied the result
+//   of one round when the next round goes ahead without it. Its replica is then reset to the shared
 //   model.
 #pragma once
 
