@@ -136,8 +136,8 @@ function(hemiola_link target)
 endfunction()
 
 set(HEMIOLA_ONLY "" CACHE STRING "folders to build, to work on one floor alone; empty: all")
-set(HEMIOLA_FOLDERS core kernels codec io net sim cluster table average steps transfer report
-    storage config launch runtime data models job trainer tune cli)
+set(HEMIOLA_FOLDERS core kernels codec io net sim cluster table average steps transfer record
+    report storage config launch runtime data models job trainer tune cli)
 if(HEMIOLA_ONLY)
   set(HEMIOLA_FOLDERS ${HEMIOLA_ONLY})
 endif()

@@ -30,12 +30,13 @@ ENGINE_LAYERS = {
     "average": ["core", "kernels", "codec"],
     "steps": ["core", "kernels"],
     "transfer": ["core", "io"],
+    "record": ["core", "io"],
     "report": ["core", "io", "cluster", "average"],
-    "storage": ["core", "kernels", "io", "cluster", "table", "average", "report"],
+    "storage": ["core", "kernels", "io", "cluster", "table", "average", "record", "report"],
     "config": ["core", "codec", "net", "cluster", "table", "average", "storage"],
     "launch": ["core", "io", "net", "cluster", "storage", "config"],
     "runtime": ["core", "kernels", "io", "net", "sim", "cluster", "table", "average", "transfer",
-                "steps", "report", "storage", "config", "launch"],
+                "steps", "record", "report", "storage", "config", "launch"],
     "api": ["core", "storage"],
 }
 # Applications may also include every public header, and no other header of the engine.

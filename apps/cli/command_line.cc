@@ -108,12 +108,21 @@ void add_running(CLI::App& app, Command& command, const char* which) {
   app.add_option("--node", command.nodes.nodes, which)->type_name("K")->allow_extra_args(false);
 }
 
-void add_stalls(CLI::App& app, Command& command, Raw& raw) {
+void add_faults(CLI::App& app, Command& command, Raw& raw) {
   app.add_option("--stall-chance", command.config.faults.stall_chance,
                  "probability that a step stalls, which imitates stragglers")
       ->check(CLI::Range(0.0, 1.0))
       ->type_name("P");
   app.add_option("--stall", raw.stall, "duration of a stall (default: 50ms)")->type_name("TIME");
+  app.add_option("--stall-node", command.config.faults.stalling_node,
+                 "let only this node stall (default: all)")
+      ->type_name("NODE");
+  app.add_option("--slow-node", raw.slow_nodes, "slow a node down by a factor, such as 3:6x")
+      ->type_name("NODE:TIMESx")
+      ->allow_extra_args(false);  // the next word is a setting, not another node
+  app.add_option("--kill", raw.kills, "kill a node after this time")
+      ->type_name("NODE:TIME")
+      ->allow_extra_args(false);
   app.add_option("--throw", raw.throws,
                  "make the workers of this node throw an exception in this step")
       ->type_name("NODE:STEP");
@@ -138,12 +147,6 @@ void add_world(CLI::App& app, Command& command, Raw& raw) {
       ->type_name("TIME");
   app.add_option("--bandwidth", raw.bandwidth, "bandwidth per node and direction (default: 10Gbit)")
       ->type_name("RATE");
-  app.add_option("--slow-node", raw.slow_nodes, "slow a node down by a factor, such as 3:6x")
-      ->type_name("NODE:TIMESx")
-      ->allow_extra_args(false);  // the next word is a setting, not another node
-  app.add_option("--kill", raw.kills, "kill a node at this virtual time")
-      ->type_name("NODE:TIME")
-      ->allow_extra_args(false);
   app.add_option("--restart", raw.restarts, "let a killed node rejoin at this virtual time")
       ->type_name("NODE:TIME")
       ->allow_extra_args(false);
@@ -249,11 +252,29 @@ std::vector<std::string> parse_hosts(const std::string& list,
 
 void take_faults(Faults& faults, const Raw& raw) {
   if (!raw.stall.empty()) faults.stall_seconds = parse_duration(raw.stall, "--stall").seconds();
-  if (!raw.stall.empty() && faults.stall_chance == 0) {
-    throw Error("--stall has no effect unless steps stall; add for example --stall-chance 0.1");
+  if ((!raw.stall.empty() || faults.stalling_node) && faults.stall_chance == 0) {
+    throw Error(
+        fmt::format("{} has no effect unless steps stall; add for example --stall-chance 0.1",
+                    raw.stall.empty() ? "--stall-node" : "--stall"));
   }
   if (!raw.throws.empty()) {
     std::tie(faults.throwing_node, faults.throwing_step) = parse_throw(raw.throws, "--throw");
+  }
+}
+
+void take_faults_of_real_run(Faults& faults, const Raw& raw) {
+  if (raw.slow_nodes.size() > 1 || raw.kills.size() > 1) {
+    throw Error("a real run takes --slow-node and --kill once each; `hemiola sim` takes several");
+  }
+  for (const std::string& text : raw.slow_nodes) {
+    std::tie(faults.slow_node, faults.slowdown) = parse_slow_node(text, "--slow-node");
+    if (faults.slowdown < 1)
+      throw Error("--slow-node cannot make a real node faster; write 1x or more");
+  }
+  for (const std::string& text : raw.kills) {
+    const auto [node, time] = parse_node_time(text, "--kill");
+    faults.killed_node = node;
+    faults.kill_after = std::max(time, nanoseconds(1)).seconds();
   }
 }
 
@@ -300,7 +321,11 @@ void finish(Command& command, const Raw& raw) {
   }
   if (!raw.time.empty()) command.tuning_time = parse_wait(raw.time, "--time");
   take_faults(command.config.faults, raw);
-  take_simulation(command.config.simulation, raw);
+  if (command.verb == Verb::sim) {
+    take_simulation(command.config.simulation, raw);
+  } else {
+    take_faults_of_real_run(command.config.faults, raw);
+  }
 }
 
 std::optional<std::string> unknown_command(std::string_view word) {
@@ -459,7 +484,7 @@ std::variant<Command, Stop> parse_command_line(int argc, const char* const* argv
   add_out(*train, command, "runs/NAME/7, the next number");
   add_out(*sim, command, "runs/NAME/sim/7, the next number");
   for (CLI::App* a : {train, run, tune, sim}) add_events(*a, command);
-  for (CLI::App* a : {train, sim}) add_stalls(*a, command, raw);
+  for (CLI::App* a : {train, run, sim}) add_faults(*a, command, raw);
   add_launching(*train, command, raw);
   for (CLI::App* starter : {train, run}) add_ray(*starter, command);
   add_time(*tune, raw);

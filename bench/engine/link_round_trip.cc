@@ -56,7 +56,7 @@ double nodes(Over over, Cores cores, net::TlsSettings::Use tls, bool far_busy) {
       [&](WorkerPort& port) {
         net::ToyEcho::Echo echo;
         echo.peer = NodeId{1};
-        echo.body = Bytes::copy_of(std::string(kBytes - net::kHeaderBytes - 4, 'x'));
+        echo.body = Bytes::copy_of(std::string(kBytes - kFrameHeaderBytes - 4, 'x'));
         result = median_trip([&] { port.call(echo); });
         echo.body = Bytes::copy_of("end");
       },

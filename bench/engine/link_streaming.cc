@@ -85,7 +85,7 @@ double nodes(Over over, net::TlsSettings::Use tls, size_t frame, uint32_t copies
         std::vector<net::ToyEcho::Echo> window(4);
         for (auto& echo : window) {
           echo.peer = NodeId{1};
-          echo.body = std::move(MutableBytes(frame - net::kHeaderBytes)).freeze();
+          echo.body = std::move(MutableBytes(frame - kFrameHeaderBytes)).freeze();
           echo.copies = copies;
         }
         const double start = seconds_now();

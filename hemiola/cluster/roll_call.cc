@@ -5,14 +5,14 @@
 namespace hemiola {
 namespace {
 
-using Cause = MemberLinks::Cause;
+using LossCause = MemberLinks::Cause;
 
 // Long enough for a majority to notice the silence of this side and to store its own proposal.
 constexpr Duration kMinorityWait = seconds(3);
 // A pause costs less than lost rows, so a node and the holder of its backups get more time.
 constexpr Duration kWaitBeforeLosingRows = seconds(10);
 
-bool was_lost_by(const MemberLinks& links, NodeId member, Cause cause) {
+bool was_lost_by(const MemberLinks& links, NodeId member, LossCause cause) {
   const MemberLinks::Loss* loss = links.loss_of(member);
   return loss && loss->cause == cause;
 }
@@ -22,9 +22,9 @@ bool was_lost_by(const MemberLinks& links, NodeId member, Cause cause) {
 // node, so it holds nothing that this node lacks, provided that this node `has_state`.
 bool is_known_to_have_ended(const MemberLinks& links, NodeId member, bool has_state,
                             bool trusts_closing) {
-  return was_lost_by(links, member, Cause::replaced) ||
-         (has_state && was_lost_by(links, member, Cause::never_connected)) ||
-         (trusts_closing && was_lost_by(links, member, Cause::closed));
+  return was_lost_by(links, member, LossCause::replaced) ||
+         (has_state && was_lost_by(links, member, LossCause::never_connected)) ||
+         (trusts_closing && was_lost_by(links, member, LossCause::closed));
 }
 
 }  // namespace
@@ -93,7 +93,7 @@ void RollCall::note_failed_links(const Connectivity& known, Instant now) {
 
 Duration RollCall::time_to_wait(const Survivors& survivors, const LinkReport& own) const {
   const size_t not_replaced = std::ranges::count_if(membership_.members, [&](const Member& m) {
-    return !was_lost_by(links_, m.node, Cause::replaced);
+    return !was_lost_by(links_, m.node, LossCause::replaced);
   });
   if (options_.sabotage == ClusterSabotage::ignores_quorum) return {};
   const bool others_could_propose = options_.membership_storage == MembershipStorage::store;

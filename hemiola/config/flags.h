@@ -5,6 +5,7 @@
 
 #include <string>
 
+#include "hemiola/config.h"
 #include "hemiola/core/types.h"
 #include "hemiola/events.h"
 
@@ -40,11 +41,7 @@ struct Flags {
   bool colour = false;
   std::string events_file;
 
-  // Which faults to inject, as in Faults (hemiola/config.h).
-  double stall_chance = 0;  // the probability that a training step is delayed by `stall`
-  Duration stall = milliseconds(50);
-  uint32_t throwing_node = 0;  // the workers of this node throw an exception
-  uint64_t throwing_step = 0;  // in this step, counted from 1; 0: never
+  Faults faults;  // to inject
 };
 
 inline Output output_of(const Flags& flags) {

@@ -15,7 +15,9 @@ namespace hemiola {
 
 // Increase this whenever the layout or the meaning of anything that is sent between nodes changes.
 // Nodes with different versions refuse each other and name both versions.
-inline constexpr uint16_t kWireVersion = 22;
+inline constexpr uint16_t kWireVersion = 23;
+// What a link adds to the body of each message (net/framing.h).
+inline constexpr size_t kFrameHeaderBytes = 44;
 
 // The state machine that a message, a timer or a call is for. It is the upper byte of a Kind.
 enum class StateMachineId : uint8_t {
@@ -24,8 +26,14 @@ enum class StateMachineId : uint8_t {
   table = 2,    // parameter tables, whose rows are distributed over the nodes
   average = 3,  // averaging of model replicas
   files = 4,    // file transfer
-  steps = 5     // reproducible synchronous training (hemiola/exact_steps.h)
+  steps = 5,    // reproducible synchronous training (hemiola/exact_steps.h)
+  record = 6    // the record of the run (record/state_machine.h)
 };
+
+// Whether a state machine keeps its timers when the set of nodes changes.
+constexpr bool keeps_timers(StateMachineId id) {
+  return id == StateMachineId::cluster || id == StateMachineId::record;
+}
 
 enum class Kind : uint16_t {
   // link: handled by the network layer, never seen by a state machine
@@ -106,6 +114,12 @@ enum class Kind : uint16_t {
   state_received = 0x0533,
   local_step_begun = 0x0540,
   local_step_plan = 0x0541,
+
+  // record/state_machine.h
+  process_record = 0x0601,
+  record_update = 0x0602,
+  time_request = 0x0603,
+  time_reply = 0x0604,
 };
 
 constexpr StateMachineId machine_of(Kind kind) {
@@ -120,6 +134,24 @@ struct StreamHead {
   uint32_t acked = 0;  // the last message that the sender has received from the other side
 };
 
+// The call of a worker that began a chain of events. It serves only for the record of the run,
+// which says who has waited for whom (record/message_tracer.h).
+struct Cause {
+  static constexpr uint16_t kNone = UINT16_MAX;
+
+  NodeId node;
+  uint16_t worker = kNone;  // the lower bits of its WorkerId
+  Instant time;             // on the clock of the node that has this object
+};
+
+// When a message was sent, and its Cause, in a form that another node can read.
+struct MessageTrace {
+  uint32_t sent_us = 0;       // the lower bits of the time that the nodes share; 0 if not known
+  uint32_t cause_age_us = 0;  // when the message was sent
+  uint16_t cause_node = Cause::kNone;
+  uint16_t cause_worker = Cause::kNone;
+};
+
 // A link keeps the order of its messages; messages over different links may overtake each other.
 struct Envelope {
   NodeId from;
@@ -128,6 +160,7 @@ struct Envelope {
   Kind kind{};
   Bytes body;
   StreamHead stream{};
+  MessageTrace trace{};
 };
 
 }  // namespace hemiola

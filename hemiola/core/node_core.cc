@@ -26,6 +26,15 @@ void NodeCore::replace(StateMachineId id, std::unique_ptr<StateMachine> machine)
 }
 
 void NodeCore::on(Event event, Instant now, Outbox& out) {
+  if (!observer_) return handle(event, now, out);
+  const size_t sends = out.sends.size(), completions = out.completions.size();
+  observer_->before_event(event, now);
+  handle(event, now, out);
+  observer_->after_event(std::span(out.sends).subspan(sends),
+                         std::span(out.completions).subspan(completions));
+}
+
+void NodeCore::handle(Event& event, Instant now, Outbox& out) {
   size_t next_send = out.sends.size();
   size_t next_notice = out.notices.size();
   deliver(event, now, out);

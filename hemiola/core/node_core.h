@@ -22,12 +22,22 @@
 #include <array>
 #include <functional>
 #include <memory>
+#include <span>
 #include <utility>
 #include <vector>
 
 #include "hemiola/core/state_machine.h"
 
 namespace hemiola {
+
+// Sees every event of a node and its effects, in order to measure them.
+class EventObserver {
+ public:
+  virtual ~EventObserver() = default;
+  virtual void before_event(const Event& event, Instant now) = 0;
+  // May set Outbox::Send::trace and Call::cause. `sends` has only the messages to other nodes.
+  virtual void after_event(std::span<Outbox::Send> sends, std::span<Call* const> completions) = 0;
+};
 
 // Owns the state machines. Thread safety: use it from one thread at a time.
 class NodeCore {
@@ -44,6 +54,9 @@ class NodeCore {
   // gets the notice.
   void on_renew(std::function<void(const Membership&)> renew) { renew_ = std::move(renew); }
 
+  // `observer` must outlive this.
+  void observe(EventObserver& observer) { observer_ = &observer; }
+
   // Announces that Prepared will come; call this before the first event. Until the thread that
   // loads the data has sent Prepared, only that thread may call on_renew().
   void await_prepared() { prepared_ = false; }
@@ -58,6 +71,7 @@ class NodeCore {
  private:
   static constexpr size_t kMaxEarlyMessages = 100'000;
 
+  void handle(Event& event, Instant now, Outbox& out);
   // These three route a notice, any event, and a message to the state machines that they concern.
   void notice(const Notice& notice, Instant now, Outbox& out);
   void deliver(Event& event, Instant now, Outbox& out);
@@ -84,7 +98,8 @@ class NodeCore {
   std::vector<std::pair<StateMachineId, Event>> held_events_;
   std::function<void(const Membership&)> renew_;
   std::vector<Envelope> early_messages_;  // messages of later generations
-  std::array<std::unique_ptr<StateMachine>, 6> machines_;
+  std::array<std::unique_ptr<StateMachine>, 7> machines_;
+  EventObserver* observer_ = nullptr;
 };
 
 }  // namespace hemiola

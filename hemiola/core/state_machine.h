@@ -17,6 +17,7 @@
 
 #include <atomic>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <variant>
@@ -44,6 +45,8 @@ struct Call {
   // Empty if the call has succeeded. Otherwise wait() throws an Error with this text and code.
   std::string error;
   ErrorCode error_code = ErrorCode::invalid_input;
+  // What has led to its completion, if the run is recorded.
+  std::optional<Cause> cause;
 
   // Set by the driver when the state machine has completed the call, and reset by the next post().
   std::atomic<uint32_t> done{0};
@@ -201,7 +204,8 @@ struct Outbox {
     NodeId to;
     Kind kind{};
     Bytes body;
-    StreamHead stream{};  // delivered as Envelope::stream
+    StreamHead stream{};   // delivered as Envelope::stream
+    MessageTrace trace{};  // set by the node's EventObserver (core/node_core.h)
   };
   // A timer, which causes TimerFired{target, tag} at the time `when`.
   struct Wake {

@@ -36,6 +36,9 @@ class WorkerPort {
   // Waits for this long, in real or in virtual time, for example between two attempts.
   virtual void sleep(Duration time) = 0;
 
+  // Reports the end of a training step or of a micro-batch, for the record of the run.
+  virtual void note_step(size_t /*examples*/) {}
+
   void call(Call& call) {
     post(call);
     wait(call);

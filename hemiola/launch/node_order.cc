@@ -35,7 +35,7 @@ Bytes encode(const NodeOrder& order) {
   w.put_text(run_text(f));
   w.put(f.json).put(f.quiet).put(f.verbose).put(f.terminal).put(f.colour);
   w.put_text(f.events_file);
-  w.put(f.stall_chance).put(f.stall).put(f.throwing_node).put(f.throwing_step);
+  w.put(f.faults);
   const NodePlace& p = order.place;
   w.put(p.self).put_text(p.listen).put_text(p.host).put_text(p.rendezvous).put_text(p.secret);
   w.put_text(p.store_socket).put(p.comes_later).put(p.instance);
@@ -62,10 +62,7 @@ NodeOrder decode_order(const Bytes& bytes) {
   f.terminal = r.get<bool>();
   f.colour = r.get<bool>();
   f.events_file = r.get_text();
-  f.stall_chance = r.get<double>();
-  f.stall = r.get<Duration>();
-  f.throwing_node = r.get<uint32_t>();
-  f.throwing_step = r.get<uint64_t>();
+  f.faults = r.get<Faults>();
   order.place.self = r.get<NodeId>();
   order.place.listen = r.get_text();
   order.place.host = r.get_text();

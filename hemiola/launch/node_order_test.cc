@@ -18,9 +18,9 @@ NodeOrder example() {
   order.flags.mark = "0a1b2c3d";
   order.flags.quiet = true;
   order.flags.events_file = "events.jsonl";
-  order.flags.stall_chance = 0.25;
+  order.flags.faults.stall_chance = 0.25;
   order.place.instance = uint64_t{1} << 63 | 5;
-  order.flags.throwing_node = 3, order.flags.throwing_step = 40;
+  order.flags.faults.throwing_node = 3, order.flags.faults.throwing_step = 40;
   order.flags.resume = {"runs/x/checkpoints/ckpt-000007", 6, 8, 7, 9};
   order.place = {NodeId{2}, "unix:/tmp/a", "here", "unix:/tmp/b", "secret"};
   return order;
@@ -41,10 +41,10 @@ TEST(NodeOrder, Decoding_restores_every_field) {
   EXPECT_EQ(decoded.flags.mark, "0a1b2c3d");
   EXPECT_TRUE(decoded.flags.quiet);
   EXPECT_EQ(decoded.flags.events_file, "events.jsonl");
-  EXPECT_EQ(decoded.flags.stall_chance, 0.25);
+  EXPECT_EQ(decoded.flags.faults.stall_chance, 0.25);
   EXPECT_EQ(decoded.place.instance, order.place.instance);
-  EXPECT_EQ(decoded.flags.throwing_node, 3u);
-  EXPECT_EQ(decoded.flags.throwing_step, 40u);
+  EXPECT_EQ(decoded.flags.faults.throwing_node, 3u);
+  EXPECT_EQ(decoded.flags.faults.throwing_step, 40u);
   EXPECT_EQ(decoded.flags.resume.path, "runs/x/checkpoints/ckpt-000007");
   EXPECT_EQ(decoded.flags.resume.epoch, 6U);
   EXPECT_EQ(decoded.flags.resume.planned_workers, 8U);

@@ -16,7 +16,7 @@ namespace hemiola {
 namespace {
 
 constexpr std::string_view kGreeting = "\x01hemiola link 1\n";
-constexpr size_t kFrameHeaderBytes = 1 + sizeof(uint32_t);
+constexpr size_t kLinkFrameHeaderBytes = 1 + sizeof(uint32_t);
 constexpr uint32_t kMaxPayloadBytes = 1 << 24;
 
 bool is_ready(int fd, short events, int timeout_ms) {
@@ -130,14 +130,14 @@ void RemoteLink::take_greeting(std::vector<LinkFrame>& frames) {
 }
 
 void RemoteLink::take_frames(std::vector<LinkFrame>& frames) {
-  while (incoming_.size() >= kFrameHeaderBytes) {
+  while (incoming_.size() >= kLinkFrameHeaderBytes) {
     uint32_t size = 0;
     std::memcpy(&size, incoming_.data() + 1, sizeof size);
     closed_ = closed_ || size > kMaxPayloadBytes;
-    if (incoming_.size() < kFrameHeaderBytes + size) return;
-    frames.push_back(
-        {static_cast<LinkFrame::Kind>(incoming_[0]), incoming_.substr(kFrameHeaderBytes, size)});
-    incoming_.erase(0, kFrameHeaderBytes + size);
+    if (incoming_.size() < kLinkFrameHeaderBytes + size) return;
+    frames.push_back({static_cast<LinkFrame::Kind>(incoming_[0]),
+                      incoming_.substr(kLinkFrameHeaderBytes, size)});
+    incoming_.erase(0, kLinkFrameHeaderBytes + size);
   }
 }
 

@@ -32,8 +32,8 @@ uint32_t checksum(std::span<const std::byte> bytes) {
   return static_cast<uint32_t>(hash_bytes(bytes));
 }
 
-uint16_t header_check(std::span<const std::byte, kHeaderBytes> header) {
-  std::array<std::byte, kHeaderBytes> copy;
+uint16_t header_check(std::span<const std::byte, kFrameHeaderBytes> header) {
+  std::array<std::byte, kFrameHeaderBytes> copy;
   std::copy(header.begin(), header.end(), copy.begin());
   put<uint16_t>(copy.data() + kCheckAt, 0);
   const uint32_t sum = checksum(copy);
@@ -42,10 +42,11 @@ uint16_t header_check(std::span<const std::byte, kHeaderBytes> header) {
 
 }  // namespace
 
-std::array<std::byte, kHeaderBytes> encode_header(Kind kind, NodeId from, Generation generation,
-                                                  std::span<const std::byte> body,
-                                                  StreamHead stream) {
-  std::array<std::byte, kHeaderBytes> header{};
+std::array<std::byte, kFrameHeaderBytes> encode_header(Kind kind, NodeId from,
+                                                       Generation generation,
+                                                       std::span<const std::byte> body,
+                                                       StreamHead stream, MessageTrace trace) {
+  std::array<std::byte, kFrameHeaderBytes> header{};
   std::byte* at = header.data();
   put(at, kMagic);
   put(at + 2, kWireVersion);
@@ -55,6 +56,7 @@ std::array<std::byte, kHeaderBytes> encode_header(Kind kind, NodeId from, Genera
   put(at + 16, generation.value);
   put(at + 20, checksum(body));
   put(at + 24, stream);
+  put(at + 32, trace);
   put(at + kCheckAt, header_check(header));
   return header;
 }
@@ -97,7 +99,7 @@ void FrameParser::filled(size_t bytes) {
 }
 
 bool FrameParser::parse_header(const std::byte* at, FrameHeader& header) {
-  const std::span<const std::byte, kHeaderBytes> whole(at, kHeaderBytes);
+  const std::span<const std::byte, kFrameHeaderBytes> whole(at, kFrameHeaderBytes);
   if (get<uint16_t>(at) != kMagic || get<uint16_t>(at + kCheckAt) != header_check(whole)) {
     fail("it sent bytes that are no frame");
     return false;
@@ -113,6 +115,7 @@ bool FrameParser::parse_header(const std::byte* at, FrameHeader& header) {
   header.generation = Generation{get<uint32_t>(at + 16)};
   header.checksum = get<uint32_t>(at + 20);
   header.stream = get<StreamHead>(at + 24);
+  header.trace = get<MessageTrace>(at + 32);
   if (header.from != peer_) {
     fail(fmt::format("it sent a frame in the name of node {}", header.from.value));
     return false;
@@ -130,8 +133,8 @@ std::optional<Envelope> FrameParser::finish(const FrameHeader& header, Bytes bod
     fail("a frame arrived damaged (its checksum is wrong)");
     return std::nullopt;
   }
-  return Envelope{header.from, self_,           header.generation,
-                  header.kind, std::move(body), header.stream};
+  return Envelope{header.from,     self_,         header.generation, header.kind,
+                  std::move(body), header.stream, header.trace};
 }
 
 std::optional<Envelope> FrameParser::next() {
@@ -143,11 +146,11 @@ std::optional<Envelope> FrameParser::next() {
     return finish(direct_header_, std::move(body));
   }
   const size_t waiting = end_ - begin_;
-  if (waiting < kHeaderBytes) return std::nullopt;
+  if (waiting < kFrameHeaderBytes) return std::nullopt;
   FrameHeader header;
   if (!parse_header(block_.get() + begin_, header)) return std::nullopt;
-  const size_t body_at = begin_ + kHeaderBytes;
-  const size_t here = waiting - kHeaderBytes;
+  const size_t body_at = begin_ + kFrameHeaderBytes;
+  const size_t here = waiting - kFrameHeaderBytes;
   if (here >= header.length) {
     begin_ = body_at + header.length;
     if (header.length == 0) return finish(header, Bytes());

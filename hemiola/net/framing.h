@@ -1,14 +1,16 @@
 // The wire format of a message on a connection between two nodes, and the parser that splits a byte
-// stream into messages. Each frame is a header of 32 bytes followed by the body:
+// stream into messages. Each frame is a header of 44 bytes followed by the body:
 //
 //   0  u16 magic "HM"     2  u16 wire version   4  u32 length of the body   8  u16 kind
 //  10  u16 header check  12  u32 sender        16  u32 generation          20  u32 checksum of body
 //  24  u32 number in the stream                28  u32 last number acknowledged
+//  32  u32 time of sending  36  u32 age of the cause  40  u16 its node  42  u16 its worker
 //
 // The kind is the type of the message. The generation is a number that grows whenever the job's set
-// of nodes changes. The last two fields are for resending after a reconnection (core/streams.h).
-// All numbers are little-endian. The header check covers the other 30 bytes: it detects garbage
-// before the parser believes the length.
+// of nodes changes. The third line is for resending after a reconnection (core/streams.h), and the
+// fourth for the record of the run (MessageTrace in core/message.h). All numbers are little-endian.
+// The header check covers the other 42 bytes: it detects garbage before the parser believes the
+// length.
 #pragma once
 
 #include <array>
@@ -23,8 +25,6 @@
 
 namespace hemiola::net {
 
-inline constexpr size_t kHeaderBytes = 32;
-
 struct FrameHeader {
   uint32_t length = 0;
   Kind kind{};
@@ -32,11 +32,14 @@ struct FrameHeader {
   Generation generation;
   uint32_t checksum = 0;
   StreamHead stream;
+  MessageTrace trace;
 };
 
-std::array<std::byte, kHeaderBytes> encode_header(Kind kind, NodeId from, Generation generation,
-                                                  std::span<const std::byte> body,
-                                                  StreamHead stream = {});
+std::array<std::byte, kFrameHeaderBytes> encode_header(Kind kind, NodeId from,
+                                                       Generation generation,
+                                                       std::span<const std::byte> body,
+                                                       StreamHead stream = {},
+                                                       MessageTrace trace = {});
 
 // Splits the stream of one authenticated peer into messages, without copying the bodies. A body
 // larger than kDirectBytes is received directly into its own buffer, which is at most

@@ -20,13 +20,14 @@ Link::Link(int fd, NodeId self, NodeId peer, size_t max_frame_bytes,
            std::unique_ptr<TlsSession> tls)
     : fd_(fd), self_(self), parser_(peer, self, max_frame_bytes), tls_(std::move(tls)) {}
 
-void Link::add(Kind kind, Generation generation, const Bytes& body, StreamHead stream) {
+void Link::add(Kind kind, Generation generation, const Bytes& body, StreamHead stream,
+               MessageTrace trace) {
   if (!broken_.empty()) return;
   if (!is_bulk(kind)) {
-    return queue_.add(encode_header(kind, self_, generation, body.span(), stream), body);
+    return queue_.add(encode_header(kind, self_, generation, body.span(), stream, trace), body);
   }
   if (!std::exchange(limits_unsent_, true)) limit_unsent_bytes(fd_, kUnsentBytes);
-  waiting_bulk_.push_back({kind, generation, body, stream});
+  waiting_bulk_.push_back({kind, generation, body, stream, trace});
 }
 
 SendQueue* Link::next_queue() {
@@ -34,8 +35,8 @@ SendQueue* Link::next_queue() {
   if (!queue_.empty()) return &queue_;
   // Small frames are started together, so that they share a system call.
   while (!waiting_bulk_.empty() && started_bulk_.bytes() < SendQueue::kChunkBytes) {
-    const auto& [kind, generation, body, stream] = waiting_bulk_.front();
-    started_bulk_.add(encode_header(kind, self_, generation, body.span(), stream), body);
+    const auto& [kind, generation, body, stream, trace] = waiting_bulk_.front();
+    started_bulk_.add(encode_header(kind, self_, generation, body.span(), stream, trace), body);
     waiting_bulk_.pop_front();
   }
   return started_bulk_.empty() ? nullptr : &started_bulk_;

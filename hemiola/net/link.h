@@ -32,6 +32,7 @@ struct WaitingMessage {
   Generation generation;  // the version of the set of nodes under which it is sent
   Bytes body;
   StreamHead stream;  // its position in the stream of messages between the two nodes
+  MessageTrace trace;
 };
 
 class Link {
@@ -43,7 +44,8 @@ class Link {
   bool ready() const { return !tls_ || tls_->ready(); }
 
   // Queues a message for flush(). The arguments other than `body` are fields of the frame's header.
-  void add(Kind kind, Generation generation, const Bytes& body, StreamHead stream = {});
+  void add(Kind kind, Generation generation, const Bytes& body, StreamHead stream = {},
+           MessageTrace trace = {});
 
   // Sends as much as the socket takes.
   void flush();

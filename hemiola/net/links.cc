@@ -263,12 +263,14 @@ void Links::up(Connection& connection, Instant) {
   peer.up = true;
   peer.dialling = false;
   for (auto& message : take_waiting(peer)) {
-    send(node, message.kind, message.generation, std::move(message.body), message.stream);
+    send(node, message.kind, message.generation, std::move(message.body), message.stream,
+         message.trace);
   }
   sink_.peer_up(node, peer.lost_before);
 }
 
-void Links::send(NodeId to, Kind kind, Generation generation, Bytes body, StreamHead stream) {
+void Links::send(NodeId to, Kind kind, Generation generation, Bytes body, StreamHead stream,
+                 MessageTrace trace) {
   HEMIOLA_CHECK(to.value < peers_.size());
   if (body.size() > options_.max_frame_bytes) {
     throw Error(fmt::format("a message of {} bytes to {} is larger than max_frame_bytes = {}",
@@ -280,17 +282,17 @@ void Links::send(NodeId to, Kind kind, Generation generation, Bytes body, Stream
     if (!may_connect || peer.waiting_bytes + body.size() > options_.high_water_bytes) {
       return sink_.log(Level::debug, "dropped a message to " + node_text(to) + ": no link");
     }
-    peer.waiting_bytes += body.size() + kHeaderBytes;
-    const size_t counted = is_bulk(kind) ? 0 : body.size() + kHeaderBytes;
+    peer.waiting_bytes += body.size() + kFrameHeaderBytes;
+    const size_t counted = is_bulk(kind) ? 0 : body.size() + kFrameHeaderBytes;
     peer.counted += counted;
     backlog_ += counted;
-    peer.waiting.push_back({kind, generation, std::move(body), stream});
+    peer.waiting.push_back({kind, generation, std::move(body), stream, trace});
     return;
   }
   Connection& connection = *peer.connection;
   if (connection.failed) return;
-  connection.link->add(kind, generation, body, stream);
-  stats_.bytes_sent += kHeaderBytes + body.size();
+  connection.link->add(kind, generation, body, stream, trace);
+  stats_.bytes_sent += kFrameHeaderBytes + body.size();
   ++stats_.messages_sent;
   update_backlog(connection);
   if (!connection.dirty) {
@@ -388,7 +390,7 @@ void Links::stand_in_for_heartbeat(Connection& connection, Instant now) {
 }
 
 void Links::arrived(Connection& connection, Envelope&& envelope) {
-  stats_.bytes_received += kHeaderBytes + envelope.body.size();
+  stats_.bytes_received += kFrameHeaderBytes + envelope.body.size();
   ++stats_.messages_received;
   if (machine_of(envelope.kind) != StateMachineId::link) return sink_.message(std::move(envelope));
   if (envelope.kind != kGoodbye) return;

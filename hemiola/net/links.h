@@ -68,7 +68,8 @@ class Links {
 
   // Queues a message for the next flush(). If there is no link yet, the message waits while the
   // peer is being dialled, else it is dropped. Throws Error if the body exceeds max_frame_bytes.
-  void send(NodeId to, Kind kind, Generation generation, Bytes body, StreamHead stream = {});
+  void send(NodeId to, Kind kind, Generation generation, Bytes body, StreamHead stream = {},
+            MessageTrace trace = {});
 
   // Handles the epoll events of the socket that is registered with the poller under `token`.
   void ready(uint64_t token, uint32_t events, Instant now);

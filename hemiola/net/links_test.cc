@@ -215,7 +215,7 @@ TEST(Links, What_an_authenticated_peer_may_not_send_closes_the_link_with_a_sente
   const std::pair<std::string, const char*> cases[] = {
       {std::string(1000, 'G'), "no frame"},
       {frame_from("x", NodeId{0}), "in the name of node 0"},
-      {frame_from(std::string((1 << 20) + 1, 'x')).substr(0, kHeaderBytes),
+      {frame_from(std::string((1 << 20) + 1, 'x')).substr(0, kFrameHeaderBytes),
        "a frame of 1048577 bytes, allowed are 1048576"},
       {damaged, "checksum"}};
   for (const auto& [bytes, sentence] : cases) {

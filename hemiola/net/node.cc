@@ -224,7 +224,8 @@ void Node::handle(Event event) {
 
 void Node::carry_out() {
   for (auto& send : out_.sends) {
-    links_.send(send.to, send.kind, core_->generation(), std::move(send.body), send.stream);
+    links_.send(send.to, send.kind, core_->generation(), std::move(send.body), send.stream,
+                send.trace);
   }
   // This comes first, because the new state machines may have set timers in the same event.
   const auto changes_membership = [](const Notice& notice) {
@@ -279,11 +280,11 @@ void Node::on_notice(const Notice& notice) {
   }
 }
 
-// A membership change replaces all state machines but the cluster's, so their timers are dropped.
+// A membership change replaces the state machines that hold the model, so their timers are dropped.
 void Node::forget_timers_of_shared_state() {
   std::vector<Timer> kept;
   for (; !timers_.empty(); timers_.pop()) {
-    if (timers_.top().target == StateMachineId::cluster) kept.push_back(timers_.top());
+    if (keeps_timers(timers_.top().target)) kept.push_back(timers_.top());
   }
   for (const Timer& timer : kept) timers_.push(timer);
 }

@@ -102,6 +102,8 @@ class Node final : private LinkSink {
   void beside(std::function<void()> work);
 
   const NodeStats& stats() const { return stats_; }
+  // The time that the state machines get. From any thread.
+  Instant now() const { return poller_.now(); }
 
  private:
   class WorkerThread;
@@ -131,8 +133,7 @@ class Node final : private LinkSink {
   void stop_workers();
   // Joins the workers that stop_workers() has told to stop, and reports that they have.
   void end_parting();
-  // Cancels all timers but those of the cluster state machine. The other state machines are created
-  // anew for each membership.
+  // Cancels the timers of the state machines that are created anew for each membership.
   void forget_timers_of_shared_state();
   void take_external_events();
   bool halted() const { return over_ || parting_; }

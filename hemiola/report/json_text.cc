@@ -159,6 +159,15 @@ Json::Object event_json(const TrialFinished& e) {
           {"best", e.best}};
 }
 
+Json::Object event_json(const ReportWritten& e) {
+  return {{"event", "report_written"},
+          {"path", e.path},
+          {"cause", e.cause},
+          {"node", e.node ? Json(*e.node) : Json()},
+          {"verdict", e.verdict},
+          {"incidents", Json::Array(e.incidents.begin(), e.incidents.end())}};
+}
+
 Json::Object event_json(const RunFinished& e) {
   return {{"event", "run_finished"},
           {"folder", e.folder},

@@ -106,6 +106,8 @@ class TerminalPrinter {
     if (finished_) print(std::exchange(model_line_, {}));
   }
 
+  void operator()(const ReportWritten& event) { report_lines_ = report_lines(event); }
+
   void operator()(const RunFinished& event) {
     ticker_.reset();
     finished_ = true;
@@ -113,7 +115,7 @@ class TerminalPrinter {
     if (output_.colour && event.summary) {
       lines = "\x1b[1m" + lines.insert(lines.find('\n'), "\x1b[0m");
     }
-    print(lines + std::exchange(model_line_, {}));
+    print(lines + std::exchange(model_line_, {}) + std::exchange(report_lines_, {}));
     if (output_.json && event.summary) write(output_.out, to_json(*event.summary));
   }
 
@@ -168,7 +170,7 @@ class TerminalPrinter {
 
   const Output output_;
   std::FILE* const text_file_;
-  std::string model_line_;
+  std::string model_line_, report_lines_;
   bool finished_ = false;
   std::mutex mutex_;  // guards the files and status_shown_ against the ticker's thread
   bool status_shown_ = false;

@@ -150,6 +150,15 @@ std::string epoch_line(const EpochRecord& e, uint32_t epochs) {
   return text;
 }
 
+std::string report_lines(const ReportWritten& report) {
+  constexpr size_t kMostIncidents = 3;
+  std::string text = "verdict: " + report.verdict + "\n";
+  if (report.incidents.size() <= kMostIncidents) {
+    for (const std::string& incident : report.incidents) text += "         " + incident + "\n";
+  }
+  return text + "report:  " + report.path + "\n";
+}
+
 std::string result_lines(const Summary& s, const std::string& folder) {
   std::string text = "result:  " + (s.model.empty() ? s.job : s.model);
   if (!s.sync.empty()) text += (s.model.empty() && s.job.empty() ? "under " : " under ") + s.sync;

@@ -28,4 +28,7 @@ std::string epoch_line(const EpochRecord& epoch, uint32_t epochs);
 // folder, as far as the run has them.
 std::string result_lines(const Summary& summary, const std::string& folder);
 
+// What has limited the run, and where its report is.
+std::string report_lines(const ReportWritten& report);
+
 }  // namespace hemiola

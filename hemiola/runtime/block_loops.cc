@@ -87,7 +87,11 @@ void BlockLoops::share_held_blocks(WorkerGeneration& generation) {
 }
 
 void BlockLoops::open(Kind kind, BlockPlan plan) {
-  slot_.until_done([&](WorkerGeneration&) {
+  slot_.until_done([&](WorkerGeneration& generation) {
+    // With exact steps, loops over blocks do not train.
+    if (kind == Kind::evaluation || declared_.exact_steps()) {
+      generation.meter.switch_to(record::Activity::evaluating);
+    }
     kind_ = kind;
     plan_ = std::move(plan);
   });
@@ -199,7 +203,7 @@ bool BlockLoops::take_block(WorkerGeneration& generation) {
     files_.checkpoint_within_pass(generation);
     open_pass(generation);
   }
-  end_loop(*totals);
+  end_loop(generation, *totals);
   return false;
 }
 
@@ -256,7 +260,8 @@ std::optional<PassTotals> BlockLoops::try_to_close(WorkerGeneration& generation)
   return totals;
 }
 
-void BlockLoops::end_loop(const PassTotals& totals) {
+void BlockLoops::end_loop(WorkerGeneration& generation, const PassTotals& totals) {
+  generation.meter.switch_to(record::Activity::computing);
   operations_.inside_blocks = false;
   position_.after_zero_copy = kind_ != Kind::copying;
   files_.loop_examples = 0;
@@ -381,7 +386,7 @@ void BlockLoops::evaluate_parts(WorkerGeneration& generation, const Evaluation& 
   if (rotates && evaluation.partition_of && generation.closed_last_pass && !generation.stopping()) {
     open_pass(generation);
     for (const uint32_t part : local_parts(generation, evaluation)) evaluate_part(part);
-    return end_loop(*try_to_close(generation));
+    return end_loop(generation, *try_to_close(generation));
   }
   while (take_block(generation)) evaluate_part(in_hand_->work.block);
 }

@@ -93,7 +93,7 @@ class BlockLoops {
   void finish_block(WorkerGeneration& generation, double examples);
   // Tries to record the pass as complete, with all workers. Returns nothing if it stays open.
   std::optional<PassTotals> try_to_close(WorkerGeneration& generation);
-  void end_loop(const PassTotals& totals);
+  void end_loop(WorkerGeneration& generation, const PassTotals& totals);
   void share_held_blocks(WorkerGeneration& generation);
   void report_progress(WorkerGeneration& generation, size_t examples);
   void evaluate_parts(WorkerGeneration& generation, const Evaluation& evaluation);

@@ -387,6 +387,19 @@ uint64_t Declarations::averaged_values() const {
   return values;
 }
 
+uint64_t Declarations::dense_values() const {
+  if (!exact_steps_) return averaged_values();
+  uint64_t values = 0;
+  for (const SummedTensor& tensor : exact_steps_->tensors) values += tensor.size;
+  return std::max(values, averaged_values());
+}
+
+bool Declarations::is_replica(const DeclaredTable& candidate) const {
+  return borrows_replicas() && std::ranges::any_of(replicas_, [&](const DeclaredReplica& replica) {
+           return replica.table && &table(*replica.table) == &candidate;
+         });
+}
+
 // The default of sync.copies under an averaging scheme is meant for a job without trained tables.
 uint32_t Declarations::copies_of_rows() const {
   if (!trains_tables()) return 1;

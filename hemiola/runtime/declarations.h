@@ -90,7 +90,10 @@ class Declarations {
   // only for barriers and for saving.
   bool trains_tables() const;
   uint64_t averaged_values() const;  // the floats of a worker that an averaging scheme applies to
-  uint32_t copies_of_rows() const;   // the number of nodes that store each row
+  // The floats that are averaged or summed as a whole: those above, or the tensors of exact steps.
+  uint64_t dense_values() const;
+  bool is_replica(const DeclaredTable& table) const;  // it only stores a borrowed replica
+  uint32_t copies_of_rows() const;                    // the number of nodes that store each row
   bool has_stamps() const;
   bool expires_rows() const;  // some table has TableShape::expire_after
   // Whether partitions (groups of rows) move to the node that needs them. The engine then stores

@@ -1,4 +1,4 @@
-hemiola_folder(runtime launch config storage report transfer net sim cluster table average
+hemiola_folder(runtime launch config storage report record transfer net sim cluster table average
                steps core)
 
 # Its loops go over the keys and rows of every pull and push.

@@ -24,9 +24,11 @@ std::vector<EpochRecord> RecordArchive::complete_at(uint32_t pass) {
 }
 
 WorkerGeneration::WorkerGeneration(WorkerPort& worker_port, NodeGeneration& its_node,
-                                   const Declarations& declared, const ProgramPosition& position)
+                                   const Declarations& declared, const ProgramPosition& position,
+                                   MeteredWorker& its_meter)
     : port(worker_port),
       node(its_node),
+      meter(its_meter),
       state(make_shared_state(node.tables, node.replicas, declared, port, node.cost,
                               [this](size_t examples) { after_step(examples); })),
       charges(port, node.cost, [](size_t) {}),
@@ -153,6 +155,22 @@ WorkerTotals WorkerGeneration::spent() {
   own.delays = node.borrowed_replicas ? averaging.delays : state->delays();
   own.rounds = node.borrowed_replicas ? averaging.rounds : state->rounds();
   return own;
+}
+
+record::ProcessUsage WorkerGeneration::row_reads() const {
+  const TableStats rows = WorkerStats{state->stats()}.total();
+  const uint64_t missed = std::min(rows.missed_rows, rows.remote_rows);
+  record::ProcessUsage reads{.rows_local = static_cast<double>(rows.local_rows),
+                             .rows_cached = static_cast<double>(rows.remote_rows - missed),
+                             .rows_fetched = static_cast<double>(missed)};
+  const auto take_staleness = [&](const auto& histogram) {
+    reads.staleness_count = static_cast<double>(histogram.count());
+    reads.staleness_sum = histogram.mean() * reads.staleness_count;
+  };
+  take_staleness(rows.staleness);
+  if (node.replicas) take_staleness(state->delays());
+  if (node.borrowed_replicas && reads.staleness_count == 0) take_staleness(averaging.delays);
+  return reads;
 }
 
 RunTotals totals_of_all_workers(WorkerGeneration& generation) {

@@ -22,6 +22,7 @@
 #include "hemiola/cluster/calls.h"
 #include "hemiola/report/summary.h"
 #include "hemiola/runtime/block_client.h"
+#include "hemiola/runtime/metered_worker.h"
 #include "hemiola/runtime/program_position.h"
 #include "hemiola/runtime/shared_state.h"
 #include "hemiola/storage/checkpoint.h"
@@ -74,6 +75,7 @@ struct NodeGeneration {
   uint32_t planned_workers = 1;       // the number of workers at the job's very first start
   StepCost cost = {};                 // simulated time and injected faults of each step
   std::function<NodeCounters()> counters = {};
+  bool is_recorded = false;            // the node has the state machine of record/state_machine.h
   RunReport* report = nullptr;         // only on the leader
   ModelSaver* saver = nullptr;         // set on all nodes or on none
   Checkpoints* checkpoints = nullptr;  // set on all nodes or on none
@@ -94,7 +96,7 @@ struct NodeGeneration {
 class WorkerGeneration {
  public:
   WorkerGeneration(WorkerPort& worker_port, NodeGeneration& its_node, const Declarations& declared,
-                   const ProgramPosition& position);
+                   const ProgramPosition& position, MeteredWorker& its_meter);
 
   // Fetches the job's progress log and waits for all other workers.
   void begin();
@@ -137,12 +139,15 @@ class WorkerGeneration {
   WorkerTotals& earlier() {
     return node.earlier[port.worker().value - place().first_worker().value];
   }
+  // Where this worker has found the rows that it read in this generation, and how stale they were.
+  record::ProcessUsage row_reads() const;
   // The time spent in injected stalls and in waiting for other workers.
   Duration blocked() const { return state->stalled() + state->waited() + averaging.waited; }
   double seconds_since_begin() { return (port.now() - began_).seconds(); }
 
   WorkerPort& port;  // the worker's clock, and its way to call the node's state machines
   NodeGeneration& node;
+  MeteredWorker& meter;  // for the record of the run
   std::function<void(size_t examples)> after_step;
   const std::unique_ptr<SharedState> state;  // the worker's access to the model
   StepCharges charges;  // injected costs for the micro-batches of `steps`; `state` has its own

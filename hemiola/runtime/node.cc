@@ -60,10 +60,33 @@ Node::Node(const NodeSetup& setup, NodeId self, Driver driver)
   const WorkerHost host{[this] { worker_is_ready(nullptr); },
                         [this](const std::exception& error) { worker_is_ready(&error); },
                         [this] { driver_.leave(); }};
-  for (uint32_t w = 0; w < config_.cluster.workers; ++w) {
-    workers_.push_back(
-        std::make_unique<Worker>(setup, self.value * config_.cluster.workers + w, host));
+  if (driver_.recording) {
+    record::NodeRecorder::Options options = *driver_.recording;
+    options.process.node = self.value;
+    options.process.workers = config_.cluster.workers;
+    recorder_.emplace(std::move(options));
   }
+  const Faults& faults = setup.flags.faults;
+  const double slowdown = faults.slow_node == self.value ? faults.slowdown : 1;
+  for (uint32_t w = 0; w < config_.cluster.workers; ++w) {
+    workers_.push_back(std::make_unique<Worker>(setup, self.value * config_.cluster.workers + w,
+                                                host, MeteredWorker(recorder(), w, slowdown)));
+  }
+}
+
+void Node::record_with(NodeCore& core, record::RecordSabotage sabotage) {
+  if (!recorder_) return;
+  record::RecordStateMachine::Options options{.self = self_, .sabotage = sabotage};
+  if (driver_.simulated) {
+    options.shortest_period = milliseconds(2);
+  } else {
+    options.on_period = [this] {
+      if (RecordFiles* files = leaders_record_files_) files->write_soon();
+    };
+  }
+  core.add(StateMachineId::record,
+           std::make_unique<record::RecordStateMachine>(std::move(options), *recorder_));
+  core.observe(recorder_->tracer());
 }
 
 void Node::worker_is_ready(const std::exception* failure) {
@@ -89,6 +112,11 @@ void Node::attach(NodeCore& core, ClusterStateMachine& cluster, Attachment attac
   require_equal_declarations();
   attachment_ = std::move(attachment);
   watch_memory();
+  if (recorder_) {
+    std::vector<std::string> names;
+    for (const DeclaredTable& table : declared().tables()) names.push_back(table.spec.name);
+    recorder_->set_table_names(std::move(names));
+  }
   std::vector<const Declarations*> of_workers;
   for (const auto& worker : workers_) of_workers.push_back(&worker->declared);
   state_.emplace(config_, of_workers, self_, attachment_.large_bytes, attachment_.steps);
@@ -165,8 +193,9 @@ void Node::open_run(bool joins_later) {
   about.tables = stored_tables(data);
   const double elapsed = resumed_ ? resumed_->log().elapsed().seconds() : 0;
   const auto& store = attachment_.sending_store;
-  const auto announce = [&events = *setup_.events](const std::string& folder) {
-    events.emit(CheckpointSaved{folder});
+  const auto announce = [this](const std::string& folder) {
+    if (recorder_) recorder_->observe(CheckpointSaved{folder});
+    setup_.events->emit(CheckpointSaved{folder});
   };
   checkpoints_ =
       std::make_unique<Checkpoints>(std::move(options), std::move(about), std::move(data), elapsed,
@@ -205,16 +234,19 @@ void Node::renew(NodeCore& core, ClusterStateMachine& cluster, const Membership&
 
 void Node::equip(NodeGeneration& generation, const Membership& membership) {
   const Flags& flags = attachment_.flags;
+  const Faults& faults = flags.faults;
   generation.number = membership.generation.value;
   generation.folder = flags.run_folder;
   generation.planned_workers = planned_workers_of(config_, flags);
   generation.cost = {
       .ns_per_example = driver_.simulated ? setup_.config.simulation.ns_per_example : 0,
-      .stall_chance = flags.stall_chance,
-      .stall = flags.stall,
+      .stall_chance =
+          faults.stalling_node.value_or(self_.value) == self_.value ? faults.stall_chance : 0,
+      .stall = seconds(faults.stall_seconds),
       .seed = mix(config_.seed, 0x57a11),
-      .throws_at = flags.throwing_node == self_.value ? flags.throwing_step : 0};
+      .throws_at = faults.throwing_node == self_.value ? faults.throwing_step : 0};
   generation.counters = driver_.counters;
+  generation.is_recorded = recorder_.has_value();
   generation.memory = memory_ ? &*memory_ : nullptr;
   generation.checkpoints = checkpoints_.get();
   generation.archive = checkpoints_ ? &archive_ : nullptr;
@@ -230,6 +262,8 @@ void Node::equip(NodeGeneration& generation, const Membership& membership) {
   }
   const bool leads = generation.tables.place().self == NodeId{0};
   if (leads && generation.concluded == Concluded::not_yet) generation.report = &report();
+  if (leads && record_files_) record_files_->set_generation(membership.generation);
+  leaders_record_files_ = leads ? record_files_.get() : nullptr;
 }
 
 RunReport& Node::report() {
@@ -241,6 +275,12 @@ RunReport& Node::report() {
   const bool continues = attachment_.flags.resume || has_had_membership_;
   report_ = std::make_unique<RunReport>(setup_, attachment_.flags, declared(), driver_.simulated,
                                         continues, before_summary);
+  if (!recorder_ || !setup_.config.writes_files) return *report_;
+  record_files_ = std::make_unique<RecordFiles>(setup_, attachment_.flags, declared(), *recorder_,
+                                                driver_.simulated ? 0 : driver_.unix_time());
+  report_->record_in(*recorder_, *record_files_);
+  // Progress is reported by the wall clock, on which a simulation must not depend.
+  if (!driver_.simulated) setup_.events->follow_progress();
   return *report_;
 }
 
@@ -270,8 +310,12 @@ JobOver Node::outcome(JobOver over) const {
 void Node::conclude(const JobOver& over) {
   if (checkpoints_) checkpoints_->finish(over.ok);
   const bool others_continue = over.left || over.fenced || over.alone;
-  if (others_continue || !report_ || !report_->has_result()) return;
-  if (state_->concluded() != Concluded::not_yet) return;
+  if (others_continue || !report_ || state_->concluded() != Concluded::not_yet) return;
+  if (RecordFiles* files = leaders_record_files_; files && !over.ok) {
+    recorder_->measure(recorder_->now(), true);
+    files->write_failure(over.reason);
+  }
+  if (!report_->has_result()) return;
   try {
     report_->publish();
     report_->announce_result();
@@ -281,6 +325,7 @@ void Node::conclude(const JobOver& over) {
 }
 
 void Node::close(const JobOver& over) {
+  if (record_files_) record_files_->close();
   const Error why = error_of_outcome(over);
   for (const auto& worker : workers_) worker->slot.close(why);
 }

@@ -24,9 +24,11 @@
 #include <vector>
 
 #include "hemiola/cluster/state_machine.h"
+#include "hemiola/record/state_machine.h"
 #include "hemiola/runtime/emergency_checkpoint.h"
 #include "hemiola/runtime/memory_limit.h"
 #include "hemiola/runtime/node_state.h"
+#include "hemiola/runtime/record_files.h"
 #include "hemiola/runtime/run_report.h"
 #include "hemiola/runtime/worker.h"
 #include "hemiola/storage/model_saver.h"
@@ -46,6 +48,9 @@ class Node {
     std::function<void(const std::exception* failure)> ready;
     std::function<void()> leave;  // asks that this node leave the job
     std::function<NodeCounters()> counters;
+    // Set if the run is recorded (record/record.h). Node fills in its number and its workers.
+    std::optional<record::NodeRecorder::Options> recording = {};
+    std::function<double()> unix_time = {};  // in seconds; not needed in a simulation
   };
 
   // How this node takes part in the run; the argument of attach().
@@ -63,6 +68,10 @@ class Node {
 
   // `setup` must outlive it.
   Node(const NodeSetup& setup, NodeId self, Driver driver);
+
+  // Adds the state machine that records the run, if it is recorded. Call it before the first event.
+  void record_with(NodeCore& core, record::RecordSabotage sabotage = {});
+  record::NodeRecorder* recorder() { return recorder_ ? &*recorder_ : nullptr; }
 
   const std::vector<std::unique_ptr<Worker>>& workers() const { return workers_; }
   // REQUIRES for these two: Driver::ready was called without a failure.
@@ -104,6 +113,7 @@ class Node {
   const EngineConfig& config_;
   const NodeId self_;
   const Driver driver_;
+  std::optional<record::NodeRecorder> recorder_;
   std::vector<std::unique_ptr<Worker>> workers_;
   std::atomic<uint32_t> workers_ready_ = 0;
   std::atomic<bool> told_ready_ = false;
@@ -113,6 +123,8 @@ class Node {
   std::optional<RunFolder> folder_;  // nothing: no other process knows it, or it is not known yet
   std::unique_ptr<const Resumed> resumed_;
   std::unique_ptr<Checkpoints> checkpoints_;
+  std::unique_ptr<RecordFiles> record_files_;                 // once this node has been the leader
+  std::atomic<RecordFiles*> leaders_record_files_ = nullptr;  // the same, while it is the leader
   std::unique_ptr<RunReport> report_;
   std::optional<NodeState> state_;
   std::unique_ptr<ModelSaver> saver_;

@@ -4,6 +4,23 @@
 #include <fmt/core.h>
 
 namespace hemiola::runtime {
+namespace {
+
+void require_nodes_of_faults(const NodeSetup& setup) {
+  const uint32_t nodes = setup.engine().max_nodes();
+  const auto require = [&](uint32_t node, const char* flag, const char* field) {
+    if (node < nodes) return;
+    throw Error(fmt::format("{} names node {}, but the nodes are 0 to {}",
+                            setup.fault_name(flag, field), node, nodes - 1));
+  };
+  const Faults& faults = setup.config.faults;
+  if (faults.throwing_step > 0) require(faults.throwing_node, "--throw", "faults.throwing_node");
+  if (faults.stalling_node) require(*faults.stalling_node, "--stall-node", "faults.stalling_node");
+  if (faults.slowdown > 1) require(faults.slow_node, "--slow-node", "faults.slow_node");
+  if (faults.kill_after > 0) require(faults.killed_node, "--kill", "faults.killed_node");
+}
+
+}  // namespace
 
 EngineSettings settings_of(const Config& config, const std::vector<NamedSetting>& from_launcher) {
   if (config.frontend) return config.frontend->settings;
@@ -31,7 +48,6 @@ EngineSettings settings_of(const Config& config, const std::vector<NamedSetting>
 
 Flags flags_of(const Config& config) {
   const Output& output = config.output;
-  const Faults& faults = config.faults;
   return {.run_folder = config.folder,
           .named_out = !config.folder.empty(),
           .json = output.json,
@@ -40,21 +56,13 @@ Flags flags_of(const Config& config) {
           .terminal = output.terminal,
           .colour = output.colour,
           .events_file = output.events_file,
-          .stall_chance = faults.stall_chance,
-          .stall = seconds(faults.stall_seconds),
-          .throwing_node = faults.throwing_node,
-          .throwing_step = faults.throwing_step};
+          .faults = config.faults};
 }
 
 NodeSetup setup_of(const Config& config, const std::vector<NamedSetting>& from_launcher) {
   NodeSetup setup{config, settings_of(config, from_launcher), flags_of(config),
                   std::make_shared<EventStream>(config.output, config.listener)};
-  const uint32_t nodes = setup.engine().max_nodes();
-  if (config.faults.throwing_step > 0 && config.faults.throwing_node >= nodes) {
-    throw Error(fmt::format("{} names node {}, but the nodes are 0 to {}",
-                            setup.fault_name("--throw", "faults.throwing_node"),
-                            config.faults.throwing_node, nodes - 1));
-  }
+  require_nodes_of_faults(setup);
   // A frontend prints its own.
   for (const std::string& notice : setup.settings.notices()) {
     if (!config.frontend) setup.events->log(Level::warning, notice);

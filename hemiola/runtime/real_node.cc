@@ -2,7 +2,6 @@
 
 #include <fmt/core.h>
 #include <sys/eventfd.h>
-#include <sys/resource.h>
 
 #include <utility>
 #include <vector>
@@ -29,15 +28,6 @@
 
 namespace hemiola::runtime {
 namespace {
-
-double process_cpu_seconds() {
-  rusage usage{};
-  ::getrusage(RUSAGE_SELF, &usage);
-  const auto seconds = [](const timeval& t) {
-    return static_cast<double>(t.tv_sec) + 1e-6 * static_cast<double>(t.tv_usec);
-  };
-  return seconds(usage.ru_utime) + seconds(usage.ru_stime);
-}
 
 // Without this check the shortage would show much later, as a peer that never arrives or as a model
 // that cannot be saved.
@@ -88,15 +78,7 @@ RealNode::RealNode(const Config& config) : cpu_before_(process_cpu_seconds()) {
   supervisor_ = SupervisorLink::of_this_process();
   try {
     supervisor_ ? take_order(config) : find_place(config);
-    node_.emplace(setup_, place_.self,
-                  Node::Driver{.ready = [this](const std::exception* error) { on_ready(error); },
-                               .leave = [this] { driver_->post_event(LeaveAsked{}); },
-                               .counters =
-                                   [this] {
-                                     const net::NodeStats& stats = driver_->stats();
-                                     return NodeCounters{stats.bytes_sent, stats.messages_sent,
-                                                         process_cpu_seconds() - cpu_before_};
-                                   }});
+    node_.emplace(setup_, place_.self, driver_for_node());
     take_signals();
     connect();
     if (!is_alone()) start_loop();
@@ -111,6 +93,27 @@ RealNode::~RealNode() {
   if (loop_.joinable()) driver_->stop("the program has ended");
   wait_until_over();
   membership_store_.reset();  // it uses the driver
+}
+
+Node::Driver RealNode::driver_for_node() {
+  const auto counters = [this] {
+    const net::NodeStats& stats = driver_->stats();
+    return NodeCounters{stats.bytes_sent, stats.messages_sent, process_cpu_seconds() - cpu_before_};
+  };
+  const record::NodeRecorder::Options recording{
+      .process = {.host = host_name(),
+                  .cores = usable_cores(),
+                  .uses_network = !is_alone() && !place_.listen.starts_with("unix:")},
+      .now = [this] { return driver_->now(); },
+      .resources =
+          [] {
+            return record::ProcessResources{process_cpu_seconds(), resident_bytes()};
+          }};
+  return {.ready = [this](const std::exception* error) { on_ready(error); },
+          .leave = [this] { driver_->post_event(LeaveAsked{}); },
+          .counters = counters,
+          .recording = recording,
+          .unix_time = unix_time};
 }
 
 void RealNode::take_order(const Config& config) {
@@ -206,7 +209,7 @@ void RealNode::connect() {
 
   auto core = std::make_unique<NodeCore>(place_.self);
   core_ = core.get();
-  auto watched = std::make_unique<WatchedCluster>(cluster, *setup_.events);
+  auto watched = std::make_unique<WatchedCluster>(cluster, *setup_.events, *node_->recorder());
   cluster_ = watched.get();
   cluster_->reports_stop_request = !supervisor_;
   cluster_->on_blocked = [this](BlockedJob blocked) {
@@ -214,6 +217,7 @@ void RealNode::connect() {
   };
   core->add(StateMachineId::cluster, std::move(watched));
   core->add(StateMachineId::files, std::make_unique<FileStateMachine>(cluster.instance));
+  node_->record_with(*core);
   core->await_prepared();
 
   require_file_descriptors(config);
@@ -231,12 +235,9 @@ void RealNode::connect() {
   }
   driver_ = std::make_unique<net::Node>(
       std::move(options), std::move(listener), std::move(core), [this](WorkerPort& port) {
-        if (is_alone()) return node_->serve(port);
-        // Only when training begins, so that a job that cannot start says nothing but the reason.
-        if (!supervisor_ && port.worker() == WorkerId{0} && !std::exchange(has_trained_, true)) {
-          warn_if_job_depends_on_node_0(setup_.engine(), *setup_.events);
-        }
-        cluster_->run(port, [this](WorkerPort& measured) { node_->serve(measured); });
+        const bool is_first = port.worker().value % setup_.engine().cluster.workers == 0;
+        if (is_first && !std::exchange(has_trained_, true)) on_first_training(port.worker());
+        node_->serve(port);
       });
   if (is_alone()) return;
 
@@ -246,6 +247,17 @@ void RealNode::connect() {
                                                  !is_there_from_start());
   if (is_there_from_start() && place_.self.value == 0 && !setup_.flags.run_folder.empty()) {
     offer_.emplace(setup_.flags);
+  }
+}
+
+// The warning comes only now, so that a job that cannot start says nothing but the reason.
+void RealNode::on_first_training(WorkerId first_worker) {
+  if (!is_alone() && !supervisor_ && first_worker == WorkerId{0}) {
+    warn_if_job_depends_on_node_0(setup_.engine(), *setup_.events);
+  }
+  const Faults& faults = setup_.flags.faults;
+  if (faults.kill_after > 0 && faults.killed_node == place_.self.value && !place_.comes_later) {
+    kill_timer_.emplace(faults.kill_after);
   }
 }
 
@@ -278,11 +290,13 @@ void RealNode::run_loop() {
   } catch (const std::exception& error) {
     over = {.reason = exception_text(error), .code = code_of(error)};
   }
+  kill_timer_.reset();
   if (leave_requests_) leave_requests_->finish();
   if (exchange_) exchange_->close();
   const std::lock_guard lock(mutex_);
   const Flags& flags = setup_.flags;
-  if (over.ok && !over.left && place_.self.value == flags.throwing_node && !place_.comes_later) {
+  if (over.ok && !over.left && place_.self.value == flags.faults.throwing_node &&
+      !place_.comes_later) {
     warn_of_unreached_throw(setup_);
   }
   over = node_->outcome(std::move(over));

@@ -17,6 +17,7 @@
 #include <thread>
 
 #include "hemiola/launch/node_place.h"
+#include "hemiola/launch/this_process.h"
 #include "hemiola/run.h"
 #include "hemiola/runtime/node.h"
 #include "hemiola/runtime/run_offer.h"
@@ -51,6 +52,7 @@ class RealNode {
   void wait_until_over();
 
  private:
+  Node::Driver driver_for_node();
   // These two find this node's rank and settings: from the environment of an external launcher such
   // as Slurm, or from the instructions of Hemiola's own supervisor process.
   void find_place(const Config& config);
@@ -58,6 +60,8 @@ class RealNode {
   // Makes termination signals, and the supervisor's requests, ask this node to leave gracefully.
   void take_signals();
   void connect();
+  // Called by the node's first worker when it first begins to train.
+  void on_first_training(WorkerId first_worker);
   // Answers other nodes' requests to download or upload files.
   void serve_files();
   void start_loop();
@@ -99,7 +103,8 @@ class RealNode {
   // On node 0: tells other nodes the run's folder, and offers its checkpoint.
   std::optional<RunOffer> offer_;
   std::optional<RemoteRun> located_run_;
-  bool has_trained_ = false;  // used only by worker 0
+  bool has_trained_ = false;             // used only by the node's first worker
+  std::optional<KillTimer> kill_timer_;  // for Faults::kill_after
 
   std::mutex mutex_;  // keeps the node from being attached and ended at the same time
   std::optional<JobOver> over_;

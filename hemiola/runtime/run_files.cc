@@ -9,6 +9,7 @@
 
 #include "hemiola/cluster/why.h"
 #include "hemiola/core/check.h"
+#include "hemiola/record/state_machine.h"
 #include "hemiola/runtime/memory_limit.h"
 #include "hemiola/runtime/run_report.h"
 #include "hemiola/storage/checkpoint_folder.h"
@@ -46,6 +47,7 @@ void gather_finite_model(WorkerGeneration& generation) {
 
 // Waits for the checkpoint that is being written. Returns true in all workers if a disk was full.
 bool wait_for_checkpoint(WorkerGeneration& generation) {
+  const MeteredWorker::Scope saving(generation.meter, record::Activity::saving);
   Checkpoints* checkpoints = generation.node.checkpoints;
   return checkpoints &&
          checkpoints->settle(generation.place(), generation.port, generation.sum_function());
@@ -195,6 +197,7 @@ void RunFiles::take_snapshot(WorkerGeneration& generation) {
 }
 
 void RunFiles::write_checkpoint(WorkerGeneration& generation, const Checkpoints::Point& point) {
+  const MeteredWorker::Scope saving(generation.meter, record::Activity::saving);
   const Instant start = generation.port.now();
   const Duration idle = generation.idle;
   generation.defer_rebalancing();
@@ -254,6 +257,7 @@ void RunFiles::write_last_checkpoint(WorkerGeneration& generation) {
 // has failed on this node.
 std::optional<Error> RunFiles::try_to_save(WorkerGeneration& generation, uint32_t epoch) const {
   if (!generation.node.saver) return std::nullopt;
+  const MeteredWorker::Scope saving(generation.meter, record::Activity::saving);
   ModelSaver& saver = *generation.node.saver;
   RunReport* report = generation.report();
   const bool writes = generation.is_first_of_node();
@@ -384,6 +388,9 @@ void RunFiles::conclude(WorkerGeneration& generation, Concluded how) {
   const auto epoch = static_cast<uint32_t>(saved_epoch > 0 ? records.size() : 0);
   if (saves && !insist(generation, [&] { return try_to_save(generation, epoch); })) return;
   wait_for_checkpoint(generation);
+  // The leader has this before the sums that follow.
+  record::SendRecord last_part;
+  if (generation.node.is_recorded && generation.is_first_of_node()) generation.port.call(last_part);
   publish_summary(generation, how);
 }
 

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "hemiola/runtime/generation.h"
+#include "hemiola/runtime/record_files.h"
 
 namespace hemiola::runtime {
 
@@ -59,6 +60,11 @@ bool RunReport::free_reserve() {
   return reserve_ >= 0 && ::close(std::exchange(reserve_, -1)) == 0;
 }
 
+void RunReport::emit_and_record(const RunEvent& event) {
+  if (recorder_) recorder_->observe(event);
+  events().emit(event);
+}
+
 void RunReport::begin_generation(const WorkerGeneration& generation) {
   saving(0);
   if (!generation.node.first_pass) {
@@ -81,7 +87,8 @@ void RunReport::add_records(std::span<const EpochRecord> records, bool announce_
     events().log(Level::warning, error + "; training goes on, and what is missing there follows");
   }
   if (announce_last) {
-    events().emit(EpochFinished{records.back(), declared_.description().stops_early ? 0 : planned});
+    emit_and_record(
+        EpochFinished{records.back(), declared_.description().stops_early ? 0 : planned});
   }
 }
 
@@ -132,6 +139,7 @@ void RunReport::publish() {
 
 void RunReport::announce_result() {
   if (model_) events().emit(*model_);
+  if (record_files_) record_files_->write_result(summary_);
   events().emit(run_finished(summary_, flags_.mark.empty() ? "" : flags_.run_folder));
 }
 
@@ -152,11 +160,12 @@ std::string sync_text(const SyncOptions& sync) {
 }
 
 void warn_of_unreached_throw(const NodeSetup& setup) {
-  if (setup.flags.throwing_step == 0) return;
-  setup.events->log(Level::warning,
-                    fmt::format("{} had no effect, because no worker of node {} reached step {}",
-                                setup.fault_name("--throw", "faults.throwing_step"),
-                                setup.flags.throwing_node, setup.flags.throwing_step));
+  if (setup.flags.faults.throwing_step == 0) return;
+  setup.events->log(
+      Level::warning,
+      fmt::format("{} had no effect, because no worker of node {} reached step {}",
+                  setup.fault_name("--throw", "faults.throwing_step"),
+                  setup.flags.faults.throwing_node, setup.flags.faults.throwing_step));
 }
 
 }  // namespace hemiola::runtime

@@ -8,12 +8,14 @@
 #include <span>
 #include <string>
 
+#include "hemiola/record/node_recorder.h"
 #include "hemiola/report/summary.h"
 #include "hemiola/runtime/declarations.h"
 #include "hemiola/runtime/node_setup.h"
 
 namespace hemiola::runtime {
 
+class RecordFiles;
 class WorkerGeneration;
 
 // Thread safety: not thread-safe. Worker 0 makes the calls while it runs. After the workers have
@@ -30,9 +32,15 @@ class RunReport {
 
   EventStream& events() const { return *setup_.events; }
 
+  // From now on the run's record gets the metrics and the result. Both must outlive this.
+  void record_in(record::NodeRecorder& recorder, RecordFiles& files) {
+    recorder_ = &recorder;
+    record_files_ = &files;
+  }
+
   // Called at the start of the job and after each change of the set of nodes (generation.h).
   void begin_generation(const WorkerGeneration& generation);
-  void progress(const LiveState& state) { events().emit(Progress{state}); }
+  void progress(const LiveState& state) { emit_and_record(Progress{state}); }
   // `records` are those of all epochs so far; it skips the ones that it has already. With
   // `announce_last` it emits an event for the last. `planned` is the planned number of epochs.
   void add_records(std::span<const EpochRecord> records, bool announce_last, uint32_t planned);
@@ -60,12 +68,15 @@ class RunReport {
 
  private:
   void reserve_room();
+  void emit_and_record(const RunEvent& event);
 
   const NodeSetup& setup_;
   const Declarations& declared_;
   const Flags flags_;
   const std::function<void(Summary&)> complete_;
   std::optional<MetricsFile> metrics_;  // nothing: the run writes no files
+  record::NodeRecorder* recorder_ = nullptr;
+  RecordFiles* record_files_ = nullptr;
   Summary summary_;
   bool has_started_ = false, has_result_ = false, warned_of_metrics_ = false;
   std::optional<ModelSaved> model_;

@@ -131,6 +131,8 @@ class Simulator {
  private:
   using Process = std::pair<std::unique_ptr<NodeCore>, std::function<void(WorkerPort&)>>;
 
+  Instant now() const { return world_ ? world_->now() : ended_at_; }
+
   Process start_process(NodeId id) {
     const bool restarts = processes_.size() >= setup_.settings.nodes();
     SimulatedNode& process = processes_.emplace_back(
@@ -143,6 +145,8 @@ class Simulator {
                   const sim::NodeCounters& counters = world_->counters(id);
                   return NodeCounters{counters.bytes_sent, counters.messages_sent, 0};
                 },
+            .now =
+                setup_.config.writes_files ? [this] { return now(); } : std::function<Instant()>(),
             .attachment = {.flags = setup_.flags,
                            .comes_later = restarts,
                            .before_summary = [this] { report_utilisation(); }}});
@@ -194,8 +198,9 @@ class Simulator {
           fmt::format("{} of node {} had no effect, because the job ended before, after {}us",
                       name_of_fault(setup_, fault.kills), fault.node, outcome.end.ns / 1000));
     }
-    const bool stayed = !setup_.settings.survives() ||
-                        world_->membership_in_store().has(NodeId{setup_.flags.throwing_node});
+    const bool stayed =
+        !setup_.settings.survives() ||
+        world_->membership_in_store().has(NodeId{setup_.flags.faults.throwing_node});
     if (outcome.over.ok && stayed) warn_of_unreached_throw(setup_);
   }
 
@@ -209,6 +214,7 @@ class Simulator {
     } else if (!over.ok && over.reason.empty()) {
       over = {.reason = "all nodes were killed", .code = ErrorCode::state_lost};
     }
+    ended_at_ = world_->now();
     world_.reset();
     // The job's results may be on disk, whatever has happened to it afterwards.
     const auto has_results = [&](SimulatedNode& process) { return process.node().outcome({}).ok; };
@@ -234,6 +240,7 @@ class Simulator {
   const std::vector<NodeFault> faults_;
   std::set<const float*> replicas_;
   std::set<uint32_t> restarted_;
+  Instant ended_at_;
   bool asked_to_stop_ = false, has_reported_ = false;
   std::list<SimulatedNode> processes_;  // also those that were killed
   std::optional<sim::World> world_;     // ends before them

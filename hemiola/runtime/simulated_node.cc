@@ -22,6 +22,11 @@ class StoppableCluster final : public ClusterStateMachine {
   const std::stop_token stop_;
 };
 
+std::optional<record::NodeRecorder::Options> recording_with(std::function<Instant()> now) {
+  if (!now) return std::nullopt;
+  return record::NodeRecorder::Options{.process = {.uses_network = true}, .now = std::move(now)};
+}
+
 }  // namespace
 
 ClusterOptions simulated_cluster(const EngineConfig& config, NodeId self, uint64_t instance) {
@@ -41,7 +46,8 @@ SimulatedNode::SimulatedNode(const NodeSetup& setup, std::function<void(Run&)> w
             {.simulated = true,
              .ready = [](const std::exception*) {},
              .leave = std::move(options.leave),
-             .counters = std::move(options.counters)}),
+             .counters = std::move(options.counters),
+             .recording = recording_with(std::move(options.now))}),
       core_(std::make_unique<NodeCore>(options.cluster.self)) {
   try {
     for (const auto& worker : node_.workers()) {
@@ -52,6 +58,7 @@ SimulatedNode::SimulatedNode(const NodeSetup& setup, std::function<void(Run&)> w
     auto cluster = std::make_unique<StoppableCluster>(options.cluster, setup.config.stop);
     node_.attach(*core_, *cluster, std::move(options.attachment));
     core_->add(StateMachineId::cluster, std::move(cluster));
+    node_.record_with(*core_, options.record_sabotage);
   } catch (...) {
     node_.close({.reason = "the node could not start"});
     throw;

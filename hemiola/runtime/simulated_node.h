@@ -20,6 +20,9 @@ class SimulatedNode {
     // Asks this node to leave the job.
     std::function<void()> leave = {};
     std::function<NodeCounters()> counters = {};
+    // The simulator's time. If it is set, the run is recorded (record/record.h).
+    std::function<Instant()> now = {};
+    record::RecordSabotage record_sabotage = {};
     // How this node takes part in the run, for example whether it joins late.
     Node::Attachment attachment = {};
   };

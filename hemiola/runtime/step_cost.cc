@@ -19,6 +19,7 @@ void StepCharges::step(size_t examples) {
     port_.sleep(cost_.stall);
     stalled_ = stalled_ + (port_.now() - start);
   }
+  port_.note_step(examples);
 }
 
 }  // namespace hemiola::runtime

@@ -42,7 +42,7 @@ void call_steps(WorkerGeneration& generation, steps::StepCall& call) {
 
 StepLoops::StepLoops(ExactModel model, const SyncOptions& sync, WorkerSlot& slot,
                      ProgramPosition& position, Operations& operations, RestartableLoops& loops,
-                     RunFiles& files, ProgramReplicas& replicas)
+                     RunFiles& files, ProgramReplicas& replicas, MeteredWorker& meter)
     : model_(std::move(model)),
       sync_(sync),
       slot_(slot),
@@ -50,7 +50,8 @@ StepLoops::StepLoops(ExactModel model, const SyncOptions& sync, WorkerSlot& slot
       operations_(operations),
       loops_(loops),
       files_(files),
-      replicas_(replicas) {
+      replicas_(replicas),
+      meter_(meter) {
   operations.before_new_operation = [this](WorkerGeneration& generation) {
     require_outside_step("a collective operation");
     meet(generation);
@@ -376,7 +377,10 @@ void StepLoops::begin_local_step() {
 
 std::optional<uint32_t> StepLoops::next_local_micro_batch() {
   computing_ = local_.next(upcoming_);
-  if (computing_) return computing_;
+  if (computing_) {
+    meter_.begin_micro_batch(steps_done(), micro_batches_);
+    return computing_;
+  }
   end_step(local_.end(outcome_));
   has_stepped_in_epoch_ = position_.epoch.has_value();
   slot_.try_once([&](WorkerGeneration& generation) { report_progress(generation); });
@@ -396,6 +400,7 @@ std::optional<uint32_t> StepLoops::next_micro_batch() {
     if (next.assignment) {
       computing_ = next.assignment->index;
       upcoming_ = std::move(next.assignment->upcoming);
+      meter_.begin_micro_batch(steps_done(), micro_batches_);
       return;
     }
     end_step(node_->committed);

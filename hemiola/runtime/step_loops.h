@@ -50,7 +50,7 @@ class StepLoops {
 
   StepLoops(ExactModel model, const SyncOptions& sync, WorkerSlot& slot, ProgramPosition& position,
             Operations& operations, RestartableLoops& loops, RunFiles& files,
-            ProgramReplicas& replicas);
+            ProgramReplicas& replicas, MeteredWorker& meter);
 
   // Gets the state of the running job, or of its checkpoint. It is called when the program first
   // needs the job.
@@ -140,6 +140,7 @@ class StepLoops {
   uint64_t examples_in_step_ = 0;  // of all workers, for the progress display
   RunFiles& files_;
   ProgramReplicas& replicas_;
+  MeteredWorker& meter_;
   LocalSteps local_;
   bool has_stepped_in_epoch_ = false;  // since the tallies of local steps were last added up
 };

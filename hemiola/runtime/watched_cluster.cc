@@ -4,35 +4,6 @@
 
 namespace hemiola::runtime {
 
-class WatchedCluster::Port final : public WorkerPort {
- public:
-  Port(WorkerPort& real, Wait& wait) : real_(real), twice_(wait.twice) {}
-
-  WorkerId worker() const override { return real_.worker(); }
-  void post(Call& call) override { real_.post(call); }
-  void wait(Call& call) override {
-    if (call.is_done()) return real_.wait(call);
-    struct Waiting {
-      Port& port;
-      ~Waiting() { port.twice_ += 2 * port.now().ns - 1; }
-    } waiting{*this};
-    twice_ += 1 - 2 * now().ns;
-    real_.wait(call);
-  }
-  Instant now() override { return real_.now(); }
-  void spend(Duration cost) override { real_.spend(cost); }
-  void sleep(Duration time) override { real_.sleep(time); }
-
- private:
-  WorkerPort& real_;
-  std::atomic<int64_t>& twice_;
-};
-
-void WatchedCluster::run(WorkerPort& port, const std::function<void(WorkerPort&)>& worker) {
-  Port measured(port, waits_[port.worker().value % waits_.size()]);
-  worker(measured);
-}
-
 void WatchedCluster::on(Event& event, Instant now, Outbox& out) {
   if (std::holds_alternative<TimerFired>(event)) sample_waits(now);
   if (const auto* prepared = std::get_if<Prepared>(&event); prepared && prepared->error.empty()) {
@@ -48,12 +19,7 @@ void WatchedCluster::on(Event& event, Instant now, Outbox& out) {
 }
 
 void WatchedCluster::sample_waits(Instant now) {
-  int64_t sum = 0;
-  for (const Wait& wait : waits_) {
-    const int64_t twice = wait.twice;
-    sum += (twice >> 1) + (twice & 1) * now.ns;
-  }
-  const Duration mean = std::max(last_mean_, Duration{sum / std::ssize(waits_)});
+  const Duration mean = std::max(last_mean_, recorder_.blocked());
   // A late timer means that this process was suspended, which must not count as waiting for others.
   if (now - last_sample_ < heartbeat_ + heartbeat_) counted_ = counted_ + (mean - last_mean_);
   last_mean_ = mean, last_sample_ = now;

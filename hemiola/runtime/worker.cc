@@ -33,21 +33,24 @@ void rethrow_unless_error(const std::exception_ptr& failure) {
   }
 }
 
-Worker::Worker(const NodeSetup& node_setup, uint32_t worker_id, WorkerHost host)
+Worker::Worker(const NodeSetup& node_setup, uint32_t worker_id, WorkerHost host,
+               MeteredWorker its_meter)
     : setup(node_setup),
       id(worker_id),
       declared(setup.engine()),
-      slot([this] { declared.close(); },
-           [this] {
-             host_.has_declared();
-             // The replicas start from the checkpoint, or from the state of the running job.
-             slot.until_done([this](WorkerGeneration& generation) {
-               rows.take_changes(generation);
-               rows.show_replicas(generation);
-               replicas.start(generation);
-               if (steps) steps->fetch_state(generation);
-             });
-           }),
+      meter(its_meter),
+      slot(
+          meter, [this] { declared.close(); },
+          [this] {
+            host_.has_declared();
+            // The replicas start from the checkpoint, or from the state of the running job.
+            slot.until_done([this](WorkerGeneration& generation) {
+              rows.take_changes(generation);
+              rows.show_replicas(generation);
+              replicas.start(generation);
+              if (steps) steps->fetch_state(generation);
+            });
+          }),
       rows(setup.engine(), id, declared, slot, position,
            [this](WorkerGeneration& generation) { withdraw(generation); }),
       replicas(declared, position),
@@ -58,15 +61,18 @@ Worker::Worker(const NodeSetup& node_setup, uint32_t worker_id, WorkerHost host)
       loops(slot, position, operations, files),
       host_(std::move(host)) {}
 
-void Worker::serve(WorkerPort& port, NodeGeneration& node) {
-  WorkerGeneration generation(port, node, declared, position);
+void Worker::serve(WorkerPort& drivers_port, NodeGeneration& node) {
+  MeteredWorker::Port port(drivers_port, meter);
+  WorkerGeneration generation(port, node, declared, position, meter);
   try {
     generation.after_step = [](size_t) {};
     generation.prepare_saving_replicas = [&] { replicas.prepare_saving(generation); };
     generation.begin();
     blocks.begin_generation(generation);
     if (RunReport* report = generation.report()) report->begin_generation(generation);
+    port.start_measuring([&] { return generation.row_reads(); }, !node.tables.rotated());
     slot.offer(generation);
+    port.stop_measuring();
   } catch (const JobEnded&) {  // before the program got the generation
   } catch (const std::exception& error) {
     try {
@@ -149,7 +155,7 @@ Result Worker::finish() {
 StepLoops& Worker::add_exact_steps(ExactModel model) {
   declared.add_exact_steps(model);
   return steps.emplace(std::move(model), setup.engine().sync, slot, position, operations, loops,
-                       files, replicas);
+                       files, replicas, meter);
 }
 
 void Worker::once(const std::function<void()>& action) {

@@ -33,7 +33,7 @@ void rethrow_unless_error(const std::exception_ptr& failure);
 class Worker {
  public:
   // `setup` must outlive it. `id` is the worker's number in the job.
-  Worker(const NodeSetup& setup, uint32_t id, WorkerHost host);
+  Worker(const NodeSetup& setup, uint32_t id, WorkerHost host, MeteredWorker its_meter);
 
   // The program's side.
 
@@ -69,6 +69,7 @@ class Worker {
   const uint32_t id;
   Declarations declared;
   ProgramPosition position;
+  MeteredWorker meter;
   WorkerSlot slot;
   RowCopies rows;
   ProgramReplicas replicas;

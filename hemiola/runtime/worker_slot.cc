@@ -14,16 +14,24 @@ constexpr size_t kProgramStackBytes = size_t{8} << 20;
 
 }  // namespace
 
-WorkerSlot::WorkerSlot(std::function<void()> check, std::function<void()> before_first_attempt)
-    : check_(std::move(check)), before_first_attempt_(std::move(before_first_attempt)) {}
+WorkerSlot::WorkerSlot(MeteredWorker& meter, std::function<void()> check,
+                       std::function<void()> before_first_attempt)
+    : meter_(meter),
+      check_(std::move(check)),
+      before_first_attempt_(std::move(before_first_attempt)) {}
 
 WorkerSlot::~WorkerSlot() = default;
 
 WorkerGeneration& WorkerSlot::wait_for_generation(std::unique_lock<std::mutex>& lock) {
   if (!fiber_) lock.lock();
+  std::optional<MeteredWorker::Scope> pause;
   for (;;) {
     if (closed_) throw *closed_;
-    if (WorkerGeneration* generation = offered_) return *generation;
+    if (WorkerGeneration* generation = offered_) {
+      if (!std::exchange(has_had_generation_, true)) meter_.switch_to(record::Activity::computing);
+      return *generation;
+    }
+    if (has_had_generation_ && !pause) pause.emplace(meter_, record::Activity::paused);
     fiber_ ? fiber_->yield() : changed_.wait(lock);
   }
 }

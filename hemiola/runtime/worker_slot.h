@@ -36,6 +36,7 @@ class Fiber;
 
 namespace hemiola::runtime {
 
+class MeteredWorker;
 class WorkerGeneration;
 
 class WorkerSlot {
@@ -43,8 +44,9 @@ class WorkerSlot {
   using Attempt = std::function<void(WorkerGeneration&)>;
 
   // When the program first needs the job, its side calls `check` and then `before_first_attempt`.
-  // If `check` throws, the slot stays unused.
-  WorkerSlot(std::function<void()> check, std::function<void()> before_first_attempt);
+  // If `check` throws, the slot stays unused. `meter` must outlive this.
+  WorkerSlot(MeteredWorker& meter, std::function<void()> check,
+             std::function<void()> before_first_attempt);
   ~WorkerSlot();
 
   // The program's side.
@@ -75,8 +77,9 @@ class WorkerSlot {
  private:
   WorkerGeneration& wait_for_generation(std::unique_lock<std::mutex>& lock);
 
+  MeteredWorker& meter_;
   const std::function<void()> check_, before_first_attempt_;
-  bool used_ = false;
+  bool used_ = false, has_had_generation_ = false;
   WorkerGeneration* in_use_ = nullptr;  // during an attempt
   std::unique_ptr<sim::Fiber> fiber_;
 

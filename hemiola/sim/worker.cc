@@ -28,6 +28,8 @@ const char* name_of(StateMachineId id) {
       return "files";
     case StateMachineId::steps:
       return "steps";
+    case StateMachineId::record:
+      return "record";
   }
   return "?";
 }

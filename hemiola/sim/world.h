@@ -174,6 +174,7 @@ class World {
     const char* why = "";
     Bytes body;
     StreamHead stream;
+    MessageTrace trace;
   };
 
   // Invariant: while the inbox is not empty and the node not frozen, a `loop` event is due.

@@ -63,7 +63,7 @@ bool World::is_stale(const Record& record) {
   const Node& state = node(record.node);
   if (record.what == What::call) return record.age != state.generation;
   if (record.what != What::timer) return false;
-  const bool survives_membership = record.number == static_cast<uint32_t>(StateMachineId::cluster);
+  const bool survives_membership = keeps_timers(static_cast<StateMachineId>(record.number));
   return record.age != (survives_membership ? state.incarnation : state.generation);
 }
 
@@ -71,7 +71,7 @@ Event World::event_of(Record& record) {
   switch (record.what) {
     case What::message:
       return MessageArrived{{record.peer, record.node, record.generation, record.kind,
-                             std::move(record.body), record.stream}};
+                             std::move(record.body), record.stream, record.trace}};
     case What::timer:
       return TimerFired{static_cast<StateMachineId>(record.number), record.tag};
     case What::call:
@@ -136,7 +136,7 @@ void World::carry_out(NodeId id, int64_t cost_ns) {
          {.what = What::timer,
           .node = id,
           .number = static_cast<uint32_t>(wake.target),
-          .age = wake.target == StateMachineId::cluster ? state.incarnation : state.generation,
+          .age = keeps_timers(wake.target) ? state.incarnation : state.generation,
           .tag = wake.tag});
   }
   for (Call* call : out_.completions) complete(id, *call, at);
@@ -163,7 +163,8 @@ void World::transmit(NodeId from, Outbox::Send& send, Instant at) {
                                   .peer = from,
                                   .generation = sender.core->generation(),
                                   .body = std::move(send.body),
-                                  .stream = send.stream});
+                                  .stream = send.stream,
+                                  .trace = send.trace});
   if (send.to.value >= nodes_.size()) {
     ++sender.counters.messages_lost;
     return release_slot(slot);

@@ -1,5 +1,8 @@
 #include "hemiola/storage/run_files.h"
 
+#include <fcntl.h>
+#include <unistd.h>
+
 #include <algorithm>
 #include <filesystem>
 #include <set>
@@ -9,6 +12,7 @@
 #include "hemiola/io/file_store.h"
 #include "hemiola/io/publish.h"
 #include "hemiola/io/untrusted.h"
+#include "hemiola/record/page.h"
 #include "hemiola/storage/checkpoint_folder.h"
 
 namespace hemiola {
@@ -40,6 +44,29 @@ Manifest manifest_in(const std::string& folder) {
   } catch (const Error&) {
     return {};
   }
+}
+
+// Whether record.json or report.html begins as Hemiola's own do.
+bool is_written_by_run(const std::string& folder, std::string_view name) {
+  const std::string_view opening =
+      name == record::kRecordFile ? record::kRecordOpening : record::kPageOpening;
+  const int file = open_regular_file(folder + "/" + std::string(name), O_RDONLY);
+  if (file < 0) return false;
+  std::string found(opening.size(), ' ');
+  const bool has_read = ::read(file, found.data(), found.size()) >= 0;
+  ::close(file);
+  return has_read && found == opening;
+}
+
+// Those two files, and what a killed process has left of their next versions.
+std::vector<std::string> record_and_report_in(const std::string& folder) {
+  std::vector<std::string> names = names_in(folder);
+  std::erase_if(names, [&](const std::string& name) {
+    const std::string finished = name.substr(0, name.find(".part"));
+    if (finished != record::kRecordFile && finished != record::kReportFile) return true;
+    return name == finished ? !is_written_by_run(folder, name) : !is_left_over(name);
+  });
+  return names;
 }
 
 // The names that `hemiola export` gives to its files.
@@ -94,6 +121,23 @@ void remove_job_of_run(const std::string& folder) {
   if (read_regular_file(path).starts_with(kJobHeading)) std::filesystem::remove(path, ignored);
 }
 
+void write_file_of_run(const std::string& folder, std::string_view name, const std::string& text) {
+  const std::string path = folder + "/" + std::string(name);
+  if ((is_there(path) || is_link(path)) && !is_written_by_run(folder, name)) {
+    throw Error(path + " is not from Hemiola, and is kept; rename it to make room");
+  }
+  Publisher file(path);
+  file.write(text.data(), text.size());
+  file.commit();
+}
+
+void remove_record_and_report(const std::string& folder) {
+  std::error_code ignored;
+  for (const std::string& name : record_and_report_in(folder)) {
+    std::filesystem::remove(folder + "/" + name, ignored);
+  }
+}
+
 // Earlier versions had no lock.
 bool was_run_in(const std::string& folder) {
   const std::string lock = folder + "/lock";
@@ -113,6 +157,7 @@ std::vector<std::string> files_of_run(const std::string& folder) {
     if (is_there(folder + "/" + name)) files.push_back(folder + "/" + name);
   };
   for (const char* name : {"summary.json", "metrics.jsonl", "launcher"}) add(name);
+  for (const std::string& name : record_and_report_in(folder)) add(name);
   if (read_regular_file(folder + "/job.toml").starts_with(kJobHeading)) add("job.toml");
   const Manifest model = manifest_in(folder + "/model");
   std::set<std::string> saved = {std::string(kManifestFile)};

@@ -135,6 +135,7 @@ RunFolder::~RunFolder() {
       if (!preexisting_.contains(name)) fs::remove(path_ + name, ignored);
     }
     remove_job_of_run(path_);
+    remove_record_and_report(path_);
     fs::remove(lock_in(path_), ignored);
     if (created_ || is_numbered) fs::remove(path_, ignored);
     if (is_numbered) link_latest(folder_of(path_));

@@ -143,6 +143,16 @@ struct TrialFinished {
   bool best = false;                  // no earlier trial was as good
 };
 
+// The run's report is on disk. RunFinished follows, unless the run has failed.
+struct ReportWritten {
+  std::string path;
+  std::string cause;             // what has limited the run: a name of record::Bottleneck
+  std::optional<uint32_t> node;  // if a single one is to blame
+  // For people: the report's first sentence, and those about nodes that failed, left or joined.
+  std::string verdict;
+  std::vector<std::string> incidents;
+};
+
 // The run has ended without a failure, and its results are written.
 struct RunFinished {
   std::string folder;        // the run's folder, with summary.json; may be empty
@@ -173,10 +183,10 @@ struct TextOutput {
   std::string text;  // whole lines
 };
 
-using RunEvent =
-    std::variant<RunStarted, Progress, EpochFinished, NodesChanged, ActivityStarted, ActivityEnded,
-                 ModelSaved, CheckpointSaved, NodeKilled, WaitingForDiskSpace, CommunicationBound,
-                 StopRequested, TrialFinished, RunFinished, RunFailed, LogMessage, TextOutput>;
+using RunEvent = std::variant<RunStarted, Progress, EpochFinished, NodesChanged, ActivityStarted,
+                              ActivityEnded, ModelSaved, CheckpointSaved, NodeKilled,
+                              WaitingForDiskSpace, CommunicationBound, StopRequested, TrialFinished,
+                              ReportWritten, RunFinished, RunFailed, LogMessage, TextOutput>;
 
 using EventListener = std::function<void(const RunEvent&)>;
 
@@ -219,10 +229,12 @@ class EventStream {
   // Whether a listener has use for a Progress event, and the last one is at least 200 ms old. This
   // costs one reading of the clock, so a training loop may ask after every step.
   bool wants_progress() const;
+  // Makes it want Progress events even without such a listener, for the record of the run.
+  void follow_progress() { follows_progress_ = true; }
 
  private:
   const Level lowest_level_;
-  const bool follows_progress_;
+  std::atomic<bool> follows_progress_;
   std::atomic<int64_t> next_progress_ns_{0};  // on the steady clock
   std::recursive_mutex mutex_;                // recursive, so that a listener may emit
   std::vector<EventListener> listeners_;

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace hemiola {
@@ -23,6 +24,12 @@ std::string mark_in(const std::string& lock_text, const std::string& path);
 bool write_job_of_run(const std::string& folder, const std::string& text);
 // Removes `job.toml` if a run has written it.
 void remove_job_of_run(const std::string& folder);
+
+// Writes record.json or report.html, as `name` says. Throws Error if it cannot, or if the folder
+// has a file of that name that no run has written.
+void write_file_of_run(const std::string& folder, std::string_view name, const std::string& text);
+// Removes those two files, as far as a run has written them.
+void remove_record_and_report(const std::string& folder);
 
 // Whether a run has written into the folder, even one that was killed immediately.
 bool was_run_in(const std::string& folder);

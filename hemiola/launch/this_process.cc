@@ -1,0 +1,60 @@
+#include "hemiola/launch/this_process.h"
+
+#include <sched.h>
+#include <signal.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <fstream>
+
+#include "hemiola/core/text/failure_text.h"
+#include "hemiola/core/types.h"
+#include "hemiola/error.h"
+
+namespace hemiola {
+namespace {
+
+double seconds_on(clockid_t clock) {
+  timespec time{};
+  ::clock_gettime(clock, &time);
+  return static_cast<double>(time.tv_sec) + 1e-9 * static_cast<double>(time.tv_nsec);
+}
+
+}  // namespace
+
+double process_cpu_seconds() { return seconds_on(CLOCK_PROCESS_CPUTIME_ID); }
+double unix_time() { return seconds_on(CLOCK_REALTIME); }
+
+double resident_bytes() {
+  double all_pages = 0, resident_pages = 0;
+  std::ifstream("/proc/self/statm") >> all_pages >> resident_pages;
+  return resident_pages * static_cast<double>(::sysconf(_SC_PAGESIZE));
+}
+
+uint32_t usable_cores() {
+  cpu_set_t cores;
+  return ::sched_getaffinity(0, sizeof cores, &cores) == 0
+             ? static_cast<uint32_t>(CPU_COUNT(&cores))
+             : 0;
+}
+
+std::string host_name() {
+  char name[256] = {};
+  ::gethostname(name, sizeof name - 1);
+  return name;
+}
+
+KillTimer::KillTimer(double seconds) {
+  sigevent event{};
+  event.sigev_notify = SIGEV_SIGNAL;
+  event.sigev_signo = SIGKILL;
+  if (::timer_create(CLOCK_MONOTONIC, &event, &timer_) != 0) {
+    throw Error("cannot make the timer that kills this node: " + errno_text(errno));
+  }
+  constexpr int64_t kSecond = 1'000'000'000;
+  const int64_t ns = hemiola::seconds(seconds).ns + 1;  // 0 would turn the timer off
+  const itimerspec when{.it_value = {ns / kSecond, ns % kSecond}};
+  ::timer_settime(timer_, 0, &when, nullptr);
+}
+
+}  // namespace hemiola

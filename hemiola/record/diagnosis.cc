@@ -1,0 +1,509 @@
+#include "hemiola/record/diagnosis.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <cmath>
+#include <set>
+
+#include "hemiola/core/text/human.h"
+#include "hemiola/record/node_totals.h"
+
+namespace hemiola::record {
+namespace {
+
+// A node's speed means nothing before it has taken this many steps.
+constexpr double kFewestSteps = 5;
+constexpr double kSlowSpeed = 0.6;  // relative to the median of the others
+// The following are shares of the time.
+constexpr double kMuchStalling = 0.1;
+constexpr double kBlockedByLink = 0.2, kBusyLink = 0.15;
+constexpr double kMuchBlocking = 0.35;
+constexpr double kMuchOtherWork = 0.3;
+constexpr double kHotRowShare = 0.3;  // of the time blocked for rows
+// Above this rate, and below this latency, it is the nodes that cannot keep up and not the link.
+constexpr double kFastBytesPerSecond = 250e6, kShortLatency = 1e-3;
+
+double quotient(double part, double whole) { return NodeTotals::ratio(part, whole); }
+
+std::string percent(double share) {
+  return share > 0 && share < 0.005 ? "less than 1 %" : fmt::format("{:.0f} %", 100 * share);
+}
+
+std::string rate_text(double bytes_per_second) {
+  const double bits = 8 * bytes_per_second;
+  return bits >= 1e9 ? fmt::format("{:.2g} Gbit/s", bits / 1e9)
+                     : fmt::format("{:.3g} Mbit/s", bits / 1e6);
+}
+
+std::string bytes_text(double bytes) {
+  return human_bytes(static_cast<uint64_t>(std::min(bytes, 1e18)));
+}
+
+// "node 2", "nodes 2 and 5", or "nodes 2, 5, 7, 8 and 12 more".
+std::string nodes_text(const std::vector<uint32_t>& nodes) {
+  constexpr size_t kListed = 5;
+  const size_t listed = nodes.size() > kListed ? kListed - 1 : nodes.size();
+  std::string text = nodes.size() == 1 ? "node " : "nodes ";
+  for (size_t i = 0; i < listed; ++i) {
+    text += fmt::format("{}{}", i == 0 ? "" : i + 1 == nodes.size() ? " and " : ", ", nodes[i]);
+  }
+  return listed == nodes.size() ? text : fmt::format("{} and {} more", text, nodes.size() - listed);
+}
+
+std::string capitalised(std::string text) {
+  text[0] = static_cast<char>(text[0] - 'a' + 'A');
+  return text;
+}
+
+double median_of(std::vector<double> values) {
+  if (values.empty()) return 0;
+  std::ranges::sort(values);
+  return (values[(values.size() - 1) / 2] + values[values.size() / 2]) / 2;
+}
+
+// A particular node, link or row is easier to mend than the way in which the job works, so it comes
+// first unless it costs much less.
+double importance(const Finding& finding) {
+  constexpr double kWeightOfCulprit = 5;
+  return finding.cost * (finding.cause <= Bottleneck::hot_row ? kWeightOfCulprit : 1);
+}
+
+// A direction of a link that has been the limit.
+struct SlowLink {
+  uint32_t from, to;
+  double busy_share, bytes_per_second;
+};
+
+class Examination {
+ public:
+  explicit Examination(const RunRecord& record)
+      : record_(record), facts_(record.facts), job_(record), all_(job_.all) {}
+
+  std::vector<Finding> findings() {
+    if (all_.usage.steps < kFewestSteps) {
+      return {{.sentence = "The run has taken too few steps to tell what limits it."}};
+    }
+    examine_speeds();
+    examine_stalls();
+    examine_blocking();
+    examine_other_work();
+    std::ranges::stable_sort(findings_, std::greater(), importance);
+    if (findings_.empty()) findings_.push_back(healthy());
+    if (const std::string crowded = crowded_host(); !crowded.empty()) {
+      findings_[0].evidence.push_back(crowded);
+    }
+    return std::move(findings_);
+  }
+
+ private:
+  void examine_speeds();
+  void examine_stalls();
+  void examine_blocking();
+  void examine_other_work();
+  std::optional<Finding> thin_link(double blocked) const;
+  std::optional<Finding> long_latency(double blocked) const;
+  std::optional<Finding> hot_row(double blocked) const;
+  Finding small_or_uneven_steps(double blocked) const;
+  Finding healthy() const;
+
+  // The seconds that a node needs for as much work as an average node does in a step.
+  double cost_of_step(const NodeTotals& node) const;
+  // The share of all workers' time in which they were blocked, apart from what accused nodes cause.
+  double unexplained_blocking() const;
+  double share_of_job(double seconds) const {
+    return quotient(seconds, all_.usage.total_seconds());
+  }
+  double waited_for(uint32_t node) const {
+    const auto found = all_.usage.waited_for.find(node);
+    return found == all_.usage.waited_for.end() ? 0 : found->second;
+  }
+  std::string on_host(uint32_t node) const;
+  std::string crowded_host() const;
+  std::string advice_against_waiting() const;
+  std::string advice_against_traffic() const;
+  std::string step_evidence() const;
+
+  const RunRecord& record_;
+  const RunFacts& facts_;
+  const JobTotals job_;
+  const NodeTotals& all_;
+  std::vector<Finding> findings_;
+  std::set<uint32_t> accused_;  // slow and stalling nodes
+};
+
+double Examination::cost_of_step(const NodeTotals& node) const {
+  const StepTimes& times = node.step_times;
+  const double examples = quotient(all_.usage.examples, all_.whole_steps());
+  return examples * quotient(times.seconds, times.examples) +
+         quotient(times.optimizer_seconds, times.optimizer_steps);
+}
+
+std::string Examination::on_host(uint32_t node) const {
+  const std::string& host = job_.nodes.at(node).host;
+  const auto is_elsewhere = [&](const auto& entry) { return entry.second.host != host; };
+  return std::ranges::any_of(job_.nodes, is_elsewhere) ? " on " + shown(host) : "";
+}
+
+void Examination::examine_speeds() {
+  std::map<uint32_t, double> costs;
+  for (const auto& [id, node] : job_.nodes) {
+    if (node.usage.steps >= kFewestSteps && cost_of_step(node) > 0) costs[id] = cost_of_step(node);
+  }
+  std::vector<std::pair<double, uint32_t>> slow;  // relative speed, and node
+  for (const auto& [id, cost] : costs) {
+    std::vector<double> speeds_of_others;
+    for (const auto& [other, others_cost] : costs) {
+      if (other != id) speeds_of_others.push_back(1 / others_cost);
+    }
+    const double speed = quotient(1 / cost, median_of(std::move(speeds_of_others)));
+    if (speed > 0 && speed < kSlowSpeed) slow.emplace_back(speed, id);
+  }
+  if (slow.empty()) return;
+  std::ranges::sort(slow);
+  const auto [speed, slowest] = slow[0];
+  const NodeTotals& node = job_.nodes.at(slowest);
+  const double waiting = job_.waiting_caused_by(slowest);
+  Finding finding{.cause = Bottleneck::slow_node, .node = slowest};
+  finding.sentence = fmt::format(
+      "Node {}{} was slow: it did {} of the work, and the others waited {} of their time for it.",
+      slowest, on_host(slowest), percent(quotient(node.usage.examples, all_.usage.examples)),
+      percent(waiting));
+  finding.evidence.push_back(fmt::format(
+      "It needed {:.1f} times as long as a typical node for the same work. An equal share of the "
+      "work would have been {}.",
+      1 / speed, percent(quotient(node.usage.total_seconds(), all_.usage.total_seconds()))));
+  std::vector<uint32_t> others;
+  for (const auto& [its_speed, id] : slow) {
+    const double computing = job_.nodes.at(id).usage[Activity::computing];
+    finding.cost += share_of_job((1 - its_speed) * computing + waited_for(id));
+    accused_.insert(id);
+    if (id != slowest) others.push_back(id);
+  }
+  if (!others.empty())
+    finding.evidence.push_back(fmt::format("Also slow: {}.", nodes_text(others)));
+  finding.advice = waiting < 0.1
+                       ? "The node still contributes, because it was given less work. For more "
+                         "speed, look for other load on its machine, or replace it."
+                       : "Look for other load on its machine. " + advice_against_waiting();
+  findings_.push_back(std::move(finding));
+}
+
+void Examination::examine_stalls() {
+  std::vector<uint32_t> stalling;
+  for (const auto& [id, node] : job_.nodes) {
+    if (node.share(Activity::stalled) >= kMuchStalling) stalling.push_back(id);
+  }
+  if (stalling.empty()) return;
+  const auto share_of = [&](uint32_t id) { return job_.nodes.at(id).share(Activity::stalled); };
+  const double most = share_of(std::ranges::max(stalling, {}, share_of));
+  std::erase_if(stalling, [&](uint32_t id) { return share_of(id) < most / 3; });
+  Finding finding{.cause = Bottleneck::stalls};
+  NodeTotals sum;
+  double waiting = 0;
+  for (const uint32_t id : stalling) {
+    const NodeTotals& node = job_.nodes.at(id);
+    sum.usage.add(node.usage);
+    sum.step_times.add(node.step_times);
+    waiting += waited_for(id);
+    accused_.insert(id);
+  }
+  finding.cost = share_of_job(sum.usage[Activity::stalled] + waiting);
+  const std::string share = percent(sum.share(Activity::stalled));
+  if (stalling.size() == 1 && job_.nodes.size() > 1) {
+    finding.node = stalling[0];
+    finding.sentence = fmt::format(
+        "Node {}{} stalled for {} of its time, and the others waited {} of theirs for it.",
+        stalling[0], on_host(stalling[0]), share, percent(job_.waiting_caused_by(stalling[0])));
+  } else {
+    const bool all = stalling.size() == job_.nodes.size();
+    finding.sentence = fmt::format("{} stalled for {} of their time.",
+                                   all ? "The workers" : capitalised(nodes_text(stalling)), share);
+  }
+  const double count = std::max(sum.step_times.stalls, 1.0);
+  finding.evidence.push_back(fmt::format(
+      "A stall is a step that takes far longer than usual, or a time in which the process does not "
+      "run. There {} {}, and the longest took {}.",
+      count == 1 ? "was" : "were", human_count(count),
+      human_seconds(sum.step_times.longest_stall)));
+  finding.advice =
+      "Look for slow loading of data, garbage collection, swapping, or a limit on the CPU time.";
+  if (share_of_job(waiting) >= 0.05) finding.advice += " " + advice_against_waiting();
+  findings_.push_back(std::move(finding));
+}
+
+// Waiting spreads: a node that waits for a slow one keeps others waiting. A node that everyone
+// waits for is blocked only by communication, so it shows what would remain without it.
+double Examination::unexplained_blocking() const {
+  double blocked = all_.blocked_share();
+  for (const uint32_t id : accused_) blocked = std::min(blocked, job_.nodes.at(id).blocked_share());
+  return blocked;
+}
+
+void Examination::examine_blocking() {
+  const double blocked = unexplained_blocking();
+  if (blocked < kBlockedByLink) return;
+  std::optional<Finding> finding = thin_link(blocked);
+  if (!finding) finding = long_latency(blocked);
+  if (!finding) finding = hot_row(blocked);
+  if (!finding && blocked >= kMuchBlocking) finding = small_or_uneven_steps(blocked);
+  if (!finding) return;
+  finding->cost = blocked;
+  findings_.push_back(std::move(*finding));
+}
+
+std::optional<Finding> Examination::thin_link(double blocked) const {
+  std::vector<SlowLink> slow;
+  size_t links = 0;
+  for (const auto& [to, node] : job_.nodes) {
+    for (const auto& [from, peer] : node.peers) {
+      if (!node.uses_network || peer.transfer_bytes == 0) continue;
+      ++links;
+      const double busy = quotient(peer.transfer_seconds, node.seconds);
+      const double rate = quotient(peer.transfer_bytes, peer.transfer_seconds);
+      if (busy >= kBusyLink && rate < kFastBytesPerSecond) slow.push_back({from, to, busy, rate});
+    }
+  }
+  if (slow.empty()) return std::nullopt;
+  const SlowLink worst = std::ranges::max(slow, {}, &SlowLink::busy_share);
+  const auto all_touch = [&](uint32_t id) {
+    return std::ranges::all_of(slow,
+                               [id](const SlowLink& l) { return l.from == id || l.to == id; });
+  };
+  Finding finding{.cause = Bottleneck::slow_link};
+  std::string subject = "The links between the nodes were";
+  if (all_touch(worst.from) && all_touch(worst.to)) {
+    subject = fmt::format("The link between nodes {} and {} was", std::min(worst.from, worst.to),
+                          std::max(worst.from, worst.to));
+  } else if (all_touch(worst.from) || all_touch(worst.to)) {
+    finding.node = all_touch(worst.from) ? worst.from : worst.to;
+    subject = fmt::format("The network link of node {} was", *finding.node);
+  }
+  finding.sentence =
+      fmt::format("{} too slow for the traffic, so the workers were blocked for {} of their time.",
+                  subject, percent(blocked));
+  finding.evidence = {
+      fmt::format("Data from node {} to node {} were under way for {} of the time, and arrived at "
+                  "{}. Of the {} directions between nodes that carried data, {} {} like that.",
+                  worst.from, worst.to, percent(worst.busy_share),
+                  rate_text(worst.bytes_per_second), links, slow.size(),
+                  slow.size() == 1 ? "was" : "were"),
+      step_evidence()};
+  finding.advice = advice_against_traffic();
+  return finding;
+}
+
+std::optional<Finding> Examination::long_latency(double blocked) const {
+  double latency = 0;
+  uint32_t from = 0, to = 0;
+  for (const auto& [id, node] : job_.nodes) {
+    for (const auto& [other, peer] : node.peers) {
+      // Among a few messages, even the fastest may have been held up.
+      if (!node.uses_network || peer.messages_received < 20 || peer.latency <= latency) continue;
+      std::tie(latency, from, to) = std::tuple(peer.latency, other, id);
+    }
+  }
+  // A step takes a few round trips at most.
+  const double per_step = quotient(all_.usage[Activity::communicating], all_.whole_steps());
+  if (latency < kShortLatency || 20 * latency < per_step) return std::nullopt;
+  return Finding{
+      .cause = Bottleneck::slow_link,
+      .sentence = fmt::format("The latency of the links was too long, so the workers were blocked "
+                              "for {} of their time.",
+                              percent(blocked)),
+      .evidence = {fmt::format("Even the fastest message from node {} to node {} took {}.", from,
+                               to, human_seconds(latency)),
+                   step_evidence()},
+      .advice = advice_against_traffic()};
+}
+
+std::optional<Finding> Examination::hot_row(double blocked) const {
+  std::map<std::pair<std::string, uint64_t>, double> rows;
+  double fetching = 0;
+  for (const ProcessRecord& process : record_.processes) {
+    fetching += process.fetch_seconds;
+    for (const HotRow& row : process.hot_rows) rows[{row.table, row.key}] += row.seconds;
+  }
+  if (rows.empty() || share_of_job(fetching) < blocked / 2) return std::nullopt;
+  const auto& [row, seconds] =
+      *std::ranges::max_element(rows, {}, [](auto& e) { return e.second; });
+  if (seconds < kHotRowShare * fetching) return std::nullopt;
+  return Finding{
+      .cause = Bottleneck::hot_row,
+      .sentence = fmt::format("Row {} of the table {} was hot: the workers spent {} of their time "
+                              "fetching rows, and that row accounts for {} of it.",
+                              static_cast<int64_t>(row.second), shown(row.first),
+                              percent(share_of_job(fetching)), percent(seconds / fetching)),
+      .evidence = {step_evidence()},
+      .advice =
+          "Keep a copy of the most used rows on every node with sync.placement=nups, and allow "
+          "some staleness, as with the scheme ssp(3). If the row stands for a missing value or for "
+          "padding, leave it out of the data."};
+}
+
+Finding Examination::small_or_uneven_steps(double blocked) const {
+  const double steps = all_.whole_steps();
+  if (all_.share(Activity::waiting) > 2 * all_.share(Activity::communicating)) {
+    return {.cause = Bottleneck::uneven_work,
+            .sentence = fmt::format("The work was divided unevenly: no node stands out, but the "
+                                    "workers waited for each other for {} of their time.",
+                                    percent(all_.share(Activity::waiting))),
+            .evidence = {step_evidence()},
+            .advice = "Use smaller blocks or micro-batches, so that each worker gets several. " +
+                      advice_against_waiting()};
+  }
+  return {
+      .cause = Bottleneck::small_steps,
+      .sentence = fmt::format(
+          "There was too little work in each step: a worker computed for {}, and was then "
+          "blocked for {} to synchronise.",
+          human_seconds(quotient(all_.usage[Activity::computing], steps)),
+          human_seconds(quotient(blocked * all_.usage.total_seconds(), steps))),
+      .evidence = {fmt::format("The workers were blocked for {} of their time, although no link "
+                               "was the limit.",
+                               percent(blocked)),
+                   step_evidence()},
+      .advice = advice_against_traffic() + " A small model may train faster on fewer nodes."};
+}
+
+void Examination::examine_other_work() {
+  const auto examine = [&](Activity activity, Bottleneck cause, const char* what,
+                           const char* advice) {
+    const double share = all_.share(activity);
+    if (share < kMuchOtherWork) return;
+    findings_.push_back(
+        {.cause = cause,
+         .cost = share,
+         .sentence = fmt::format("{} took {} of the workers' time.", what, percent(share)),
+         .advice = advice});
+  };
+  examine(Activity::evaluating, Bottleneck::evaluation, "Evaluating the model",
+          "Evaluate less often, or on fewer examples.");
+  examine(
+      Activity::saving, Bottleneck::saving, "Saving checkpoints and the model",
+      "Save less often (checkpoint.every), or to a faster disk. In a short run this is normal.");
+  examine(Activity::paused, Bottleneck::node_changes,
+          "Pausing for nodes that failed, left or joined",
+          "Find out why the nodes fail. Until a silent node is removed, the others wait for it.");
+}
+
+Finding Examination::healthy() const {
+  const double working = all_.share(Activity::computing) + all_.share(Activity::evaluating);
+  Finding finding{
+      .sentence = fmt::format(
+          "No node or link held this run back: the workers computed for {} of their time.",
+          percent(working))};
+  if (job_.nodes.size() > 1) {
+    finding.evidence = {fmt::format("They communicated for {} and waited for each other for {}.",
+                                    percent(all_.share(Activity::communicating)),
+                                    percent(all_.share(Activity::waiting))),
+                        step_evidence()};
+  }
+  if (working > 0.8) finding.advice = "More workers, or faster ones, should shorten the run.";
+  return finding;
+}
+
+std::string Examination::step_evidence() const {
+  const double steps = all_.whole_steps();
+  return fmt::format(
+      "In an average step a worker computed {} examples in {}, and {} were sent for it.",
+      human_count(quotient(all_.usage.examples, steps)),
+      human_seconds(quotient(all_.usage[Activity::computing], steps)),
+      bytes_text(quotient(all_.process.bytes_sent, steps)));
+}
+
+// A launcher may have given each process cores of its own, and then they seem to have the same few.
+// So this requires that the processes have together used no more than one of them may.
+std::string Examination::crowded_host() const {
+  std::map<std::string, NodeTotals> hosts;
+  for (const auto& [id, node] : job_.nodes) {
+    NodeTotals& host = hosts[node.host];
+    host.workers += node.workers;
+    host.cores = std::max(host.cores, node.cores);
+    host.process.add(node.process);
+  }
+  for (const auto& [name, host] : hosts) {
+    const double used = quotient(host.process.cpu_seconds, record_.seconds());
+    if (host.workers <= host.cores || used < 0.75 * host.cores || used > 1.1 * host.cores) continue;
+    return fmt::format("{} workers shared {} core{}{}, which slows each of them down.",
+                       host.workers, host.cores, host.cores == 1 ? "" : "s",
+                       hosts.size() > 1 ? " on " + shown(name) : "");
+  }
+  return "";
+}
+
+std::string Examination::advice_against_waiting() const {
+  if (facts_.scheme == "exact") {
+    return "With more and smaller micro-batches the others can take over more of a step, and under "
+           "the scheme gossip or diloco they need not wait at all.";
+  }
+  if (facts_.scheme.starts_with("async") || facts_.scheme.starts_with("gossip")) {
+    return "Smaller blocks shorten the wait at the end of each epoch.";
+  }
+  return facts_.dense_values > 0 && facts_.tables.empty()
+             ? "Under the scheme gossip or backup_workers, fast nodes do not wait for slow ones."
+             : "Under a larger staleness bound, or the scheme async, fast nodes wait less.";
+}
+
+std::string Examination::advice_against_traffic() const {
+  if (facts_.scheme.starts_with("diloco"))
+    return "Try longer rounds, as in the scheme diloco(120).";
+  if (facts_.dense_values > 0 && facts_.tables.empty()) {
+    return "Try a larger batch, or the scheme diloco, which sends far fewer bytes and does not "
+           "wait "
+           "for them.";
+  }
+  return "Try more examples in each step, prefetch the rows of the next step, or allow more "
+         "staleness, as with the scheme async.";
+}
+
+// A node that fails and comes back gets one sentence for both.
+std::vector<std::string> incident_sentences(const RunRecord& record) {
+  std::vector<Incident> incidents = record.incidents();
+  std::erase_if(incidents, [](const Incident& i) { return i.kind == Incident::Kind::checkpoint; });
+  std::vector<std::string> sentences;
+  for (size_t i = 0; i < incidents.size(); ++i) {
+    const Incident incident = incidents[i];
+    std::string text = fmt::format("Node {} {} after {}", incident.node,
+                                   kIncidentNames[static_cast<size_t>(incident.kind)],
+                                   human_seconds(incident.time));
+    double pause = incident.pause_seconds;
+    const auto next = std::ranges::find(incidents.begin() + static_cast<ptrdiff_t>(i) + 1,
+                                        incidents.end(), incident.node, &Incident::node);
+    if (next != incidents.end() && next->kind == Incident::Kind::joined) {
+      text += fmt::format(" and rejoined after {}", human_seconds(next->time));
+      if (next->time != incident.time) pause += next->pause_seconds;
+      incidents.erase(next);
+    }
+    sentences.push_back(fmt::format("{}; training paused for {}.", text, human_seconds(pause)));
+  }
+  if (record.facts.rows_lost > 0) {
+    sentences.push_back(fmt::format("{} rows of the model have lost updates.",
+                                    human_count(static_cast<double>(record.facts.rows_lost))));
+  }
+  return sentences;
+}
+
+}  // namespace
+
+Diagnosis diagnose(const RunRecord& record) {
+  return {Examination(record).findings(), incident_sentences(record)};
+}
+
+Json to_json(const Diagnosis& diagnosis) {
+  Json::Array findings;
+  for (const Finding& finding : diagnosis.findings) {
+    findings.push_back(
+        Json::Object{{"cause", kBottleneckNames[static_cast<size_t>(finding.cause)]},
+                     {"node", finding.node ? Json(*finding.node) : Json()},
+                     {"cost", finding.cost},
+                     {"sentence", finding.sentence},
+                     {"evidence", Json::Array(finding.evidence.begin(), finding.evidence.end())},
+                     {"advice", finding.advice}});
+  }
+  return Json::Object{
+      {"findings", std::move(findings)},
+      {"incidents", Json::Array(diagnosis.incidents.begin(), diagnosis.incidents.end())}};
+}
+
+}  // namespace hemiola::record

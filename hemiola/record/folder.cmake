@@ -1,0 +1,1 @@
+hemiola_folder(record io core)

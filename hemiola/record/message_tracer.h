@@ -1,0 +1,85 @@
+// Finds out for whom a blocked worker has waited, and how fast the links are, under any protocol.
+//
+// The last message before a worker may continue says little about the reason for its wait, because
+// that message often comes from a node that only passes something on. So every message carries its
+// Cause: the call of a worker that began the chain of events. A message that is sent while a call
+// is handled has that call as its cause, and one that is sent while another message is handled
+// inherits the cause of that message. A call that completes gets the cause in the same way.
+//
+// For example, worker A waits at a barrier from time 0. Worker B arrives at time 5 and tells the
+// leader, whose answer reaches A at time 6. The cause is B's call, so A has waited for B from 0 to
+// 5, and has communicated from 5 to 6. If A fetches a row that its owner can send at once, the
+// cause is A's own call, and all of the time is communication.
+//
+// A node whose process was suspended has delayed every chain that goes through it, so it names
+// itself as the cause of those that began before it woke up.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "hemiola/core/node_core.h"
+#include "hemiola/record/record.h"
+#include "hemiola/record/shared_clock.h"
+
+namespace hemiola::record {
+
+// Thread safety: belongs to the node's event loop.
+class MessageTracer final : public EventObserver {
+ public:
+  // A time in which this node's process did not run.
+  struct Suspension {
+    Instant begin, end;
+  };
+
+  // `now` reads the node's own clock. `clock` must outlive this.
+  MessageTracer(NodeId self, const SharedClock& clock, std::function<Instant()> now)
+      : self_(self), clock_(clock), now_(std::move(now)) {}
+
+  void before_event(const Event& event, Instant now) override;
+  void after_event(std::span<Outbox::Send> sends, std::span<Call* const> completions) override;
+
+  // A timer will fire at this time. If no event comes until long after it, the process was
+  // suspended.
+  void expect_timer(Instant when) { timer_due_ = when; }
+
+  // These two return what is new since their last call.
+  ProcessUsage take_sent() { return std::exchange(sent_, {}); }
+  std::vector<Suspension> take_suspensions() { return std::exchange(suspensions_, {}); }
+  // Sets the totals about the links in `process`.
+  void describe_links(ProcessRecord& process) const;
+
+ private:
+  // Adds up the union of the times in which messages were under way.
+  struct Transfers {
+    void add(Instant sent, Instant arrived, size_t size);
+
+    Duration busy;
+    Instant last_arrival;
+    uint64_t bytes = 0;
+  };
+  struct IncomingLink {
+    uint64_t bytes = 0, messages = 0;
+    std::optional<Duration> shortest_transit;
+    Transfers transfers;
+  };
+
+  void on_message(const Envelope& message, Instant now);
+  void notice_suspension(Instant now);
+
+  const NodeId self_;
+  const SharedClock& clock_;
+  const std::function<Instant()> now_;
+  std::optional<Cause> cause_;  // of the event that is being handled
+  std::optional<Instant> timer_due_;
+  Instant last_event_ended_;
+  Instant resumed_at_;  // the end of the last suspension
+  std::vector<Suspension> suspensions_;
+  ProcessUsage sent_;
+  std::map<NodeId, IncomingLink> links_;
+  Transfers all_transfers_;
+};
+
+}  // namespace hemiola::record

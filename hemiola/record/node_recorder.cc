@@ -1,0 +1,168 @@
+#include "hemiola/record/node_recorder.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "hemiola/record/record_json.h"
+
+namespace hemiola::record {
+namespace {
+
+constexpr size_t kMaxWaitingObservations = 1 << 16;
+constexpr size_t kHotRowsPerProcess = 4;
+
+}  // namespace
+
+NodeRecorder::NodeRecorder(Options options)
+    : now_(std::move(options.now)),
+      resources_(std::move(options.resources)),
+      meters_(options.process.workers),
+      tracer_(NodeId{options.process.node}, clock_, now_),
+      own_(std::move(options.process)) {}
+
+void NodeRecorder::observe(const RunEvent& event) {
+  const Instant now = now_();
+  const std::lock_guard lock(mutex_);
+  if (observations_.size() >= kMaxWaitingObservations) return;
+  if (const auto* progress = std::get_if<Progress>(&event)) {
+    const double loss = progress->state.loss;
+    if (loss != 0) observations_.push_back({now, Metric{"running_loss", loss}});
+  } else if (const auto* epoch = std::get_if<EpochFinished>(&event)) {
+    if (epoch->record.loss != 0) observations_.push_back({now, Metric{"loss", epoch->record.loss}});
+    for (const Metric& metric : epoch->record.metrics) observations_.push_back({now, metric});
+  } else if (std::holds_alternative<CheckpointSaved>(event)) {
+    observations_.push_back({now});
+  }
+}
+
+void NodeRecorder::set_table_names(std::vector<std::string> names) {
+  const std::lock_guard lock(mutex_);
+  table_names_ = std::move(names);
+}
+
+void NodeRecorder::merge(ProcessRecord process) {
+  const std::lock_guard lock(mutex_);
+  others_.merge(std::move(process));
+}
+
+void NodeRecorder::merge_update(ProcessRecord update) {
+  const std::lock_guard lock(mutex_);
+  const auto known = std::ranges::find_if(others_.processes, [&](const ProcessRecord& p) {
+    return p.node == update.node && p.began == update.began && p.processes == 1;
+  });
+  if (known == others_.processes.end() || known->ended > update.ended ||
+      known->interval_seconds != update.interval_seconds) {
+    return;
+  }
+  for (uint32_t i = 0; i < update.intervals.size(); ++i) {
+    known->interval(update.first_interval + i) = std::move(update.intervals[i]);
+  }
+  update.first_interval = known->first_interval;
+  update.intervals = std::move(known->intervals);
+  if (update.incidents.empty()) update.incidents = std::move(known->incidents);
+  *known = std::move(update);
+}
+
+std::vector<ProcessRecord> NodeRecorder::processes() {
+  const std::lock_guard lock(mutex_);
+  RunRecord all = others_;
+  if (own_.has_begun()) all.merge(own_.process());
+  return std::move(all.processes);
+}
+
+std::vector<ProcessRecord> NodeRecorder::other_processes() {
+  const std::lock_guard lock(mutex_);
+  return others_.processes;
+}
+
+void NodeRecorder::choose_origin(Instant now) {
+  if (origin_) return;
+  clock_.lead();
+  const std::lock_guard lock(mutex_);
+  origin_ = Instant{clock_.shared(now).ns - seconds(others_.seconds()).ns};
+}
+
+void NodeRecorder::read_meters(Instant now, ProcessUsage& usage) {
+  ProcessRecord& process = own_.process();
+  process.step_times = {};
+  process.fetch_seconds = 0;
+  std::map<std::pair<TableId, Key>, double> hot_rows;
+  int64_t blocked_ns = 0;
+  for (size_t w = 0; w < meters_.size(); ++w) {
+    meters_[w].set_resolution(seconds(process.interval_seconds));
+    const WorkerMeter::Reading reading = meters_[w].take(now);
+    for (const auto& span : reading.spans) own_.add(range(span.begin, span.end), w, span.usage);
+    usage.add(reading.row_reads);
+    process.step_times.add(reading.step_times);
+    process.fetch_seconds += reading.fetch_seconds;
+    for (const auto& row : reading.hot_rows) hot_rows[{row.table, row.key}] += row.seconds;
+    blocked_ns += reading.blocked.ns;
+  }
+  blocked_ = Duration{blocked_ns / std::ssize(meters_)};
+  // A suspension within a step is noticed twice.
+  StepTimes& times = process.step_times;
+  times.stalls = std::max(times.stalls, suspensions_);
+  times.longest_stall = std::max(times.longest_stall, longest_suspension_);
+
+  process.hot_rows.clear();
+  for (const auto& [row, time] : hot_rows) {
+    if (row.first.value >= table_names_.size()) continue;
+    process.hot_rows.push_back({table_names_[row.first.value], row.second.value, time});
+  }
+  std::ranges::stable_sort(process.hot_rows, std::greater(), &HotRow::seconds);
+  process.hot_rows.resize(std::min(process.hot_rows.size(), kHotRowsPerProcess));
+}
+
+void NodeRecorder::measure(Instant now, bool with_resources) {
+  if (!origin_ || !started_at_) return;
+  const std::lock_guard lock(mutex_);
+  if (!own_.has_begun()) {
+    own_.begin(seconds_at(*started_at_));
+    measured_at_ = resources_read_at_ = *started_at_;
+    if (resources_) cpu_seconds_ = resources_().cpu_seconds;
+  }
+  own_.advance(seconds_at(now));
+  for (const MessageTracer::Suspension& suspension : tracer_.take_suspensions()) {
+    own_.add_suspension(range(suspension.begin, suspension.end));
+    ++suspensions_;
+    longest_suspension_ =
+        std::max(longest_suspension_, (suspension.end - suspension.begin).seconds());
+  }
+  ProcessUsage usage = tracer_.take_sent();
+  read_meters(now, usage);
+  own_.add(range(std::exchange(measured_at_, now), now), usage);
+  for (const auto& [time, metric] : std::exchange(observations_, {})) {
+    if (metric) own_.add_metric(metric->name, seconds_at(time), metric->value);
+    if (!metric) own_.add_incident({Incident::Kind::checkpoint, seconds_at(time)});
+  }
+  if (!with_resources) return;
+  tracer_.describe_links(own_.process());
+  if (!resources_) return;
+  const ProcessResources used = resources_();
+  own_.add(range(std::exchange(resources_read_at_, now), now),
+           {.cpu_seconds = used.cpu_seconds - std::exchange(cpu_seconds_, used.cpu_seconds)},
+           used.memory_bytes);
+}
+
+void NodeRecorder::add_incident(const Incident& incident) {
+  const std::lock_guard lock(mutex_);
+  own_.add_incident(incident);
+}
+
+NodeRecorder::Texts NodeRecorder::take_texts(bool wants_whole, bool wants_update) {
+  const std::lock_guard lock(mutex_);
+  if (!own_.has_begun()) return {};
+  const ProcessRecord& process = own_.process();
+  const ProcessRecorder::Changes changes = own_.take_changes();
+  Texts texts;
+  texts.update_is_whole = changes.first_interval <= process.first_interval;
+  if (wants_whole || (wants_update && texts.update_is_whole)) {
+    texts.whole = compact_text(to_json(process));
+  }
+  if (wants_update && !texts.update_is_whole) {
+    texts.update = compact_text(to_json(process, changes.first_interval, changes.incidents));
+  }
+  return texts;
+}
+
+}  // namespace hemiola::record

@@ -1,0 +1,98 @@
+#include "hemiola/record/process_recorder.h"
+
+#include <algorithm>
+#include <cmath>
+
+namespace hemiola::record {
+namespace {
+
+constexpr size_t kRememberedSuspensions = 64;
+constexpr size_t kLongestMetricName = 100;
+
+// Whole microseconds have a short text in JSON.
+double in_whole_microseconds(double time) { return std::round(std::max(time, 0.0) * 1e6) / 1e6; }
+
+}  // namespace
+
+void ProcessRecorder::begin(double time) {
+  process_.began = process_.last_began = process_.ended = in_whole_microseconds(time);
+  process_.interval_seconds = interval_seconds_at(process_.ended);
+}
+
+void ProcessRecorder::advance(double time) {
+  process_.ended = std::max(process_.ended, in_whole_microseconds(time));
+  const double seconds = interval_seconds_at(process_.ended);
+  if (seconds <= process_.interval_seconds) return;
+  process_.coarsen(seconds);
+  changes_.first_interval = 0;
+}
+
+template <class AddPart>
+void ProcessRecorder::spread(TimeRange range, const AddPart& add_part) {
+  const double begin = std::clamp(range.begin, process_.began, process_.ended);
+  const double end = std::clamp(range.end, begin, process_.ended);
+  const double length = process_.interval_seconds;
+  const auto first = static_cast<uint32_t>(begin / length);
+  changes_.first_interval = std::min(changes_.first_interval, first);
+  if (end == begin) return add_part(process_.interval(first), TimeRange{begin, end}, 1.0);
+  for (uint32_t number = first; number * length < end; ++number) {
+    const TimeRange part{std::max(begin, number * length), std::min(end, (number + 1) * length)};
+    add_part(process_.interval(number), part, (part.end - part.begin) / (end - begin));
+  }
+}
+
+void ProcessRecorder::add_suspension(TimeRange range) {
+  if (suspensions_.size() == kRememberedSuspensions) suspensions_.pop_front();
+  suspensions_.push_back(range);
+}
+
+double ProcessRecorder::suspended_share(TimeRange range) const {
+  double seconds = 0;
+  for (auto at = suspensions_.rbegin(); at != suspensions_.rend() && at->end > range.begin; ++at) {
+    seconds += std::max(0.0, std::min(range.end, at->end) - std::max(range.begin, at->begin));
+  }
+  return seconds > 0 ? seconds / (range.end - range.begin) : 0;
+}
+
+void ProcessRecorder::add(TimeRange range, size_t worker, const WorkerUsage& usage) {
+  spread(range, [&](Interval& interval, TimeRange part, double share) {
+    const double suspended = share * suspended_share(part);
+    WorkerUsage& sum = interval.workers[worker];
+    sum.add(usage, share - suspended);
+    sum[Activity::stalled] += suspended * usage.total_seconds();
+    sum.examples += suspended * usage.examples;
+    sum.steps += suspended * usage.steps;
+    for (const auto& [node, seconds] : usage.waited_for) {
+      process_.peers[node].waited_seconds += (share - suspended) * seconds;
+    }
+  });
+}
+
+void ProcessRecorder::add(TimeRange range, const ProcessUsage& usage, double memory_bytes) {
+  spread(range, [&](Interval& interval, TimeRange, double share) {
+    interval.process.add(usage, share);
+    interval.memory_bytes = std::max(interval.memory_bytes, memory_bytes);
+  });
+}
+
+void ProcessRecorder::add_metric(const std::string& name, double time, double value) {
+  const std::string key = name.substr(0, kLongestMetricName);
+  if (!std::isfinite(value)) return;
+  if (metric_names_.size() == kMaxMetrics && !metric_names_.contains(key)) return;
+  metric_names_.insert(key);
+  spread({time, time}, [&](Interval& interval, TimeRange moment, double) {
+    interval.metrics[key].add({moment.begin, value, 1});
+  });
+}
+
+// Checkpoints are dropped first, because a long run has many, and failures matter more.
+void ProcessRecorder::add_incident(const Incident& incident) {
+  std::vector<Incident>& incidents = process_.incidents;
+  incidents.push_back(incident);
+  changes_.incidents = true;
+  if (incidents.size() <= kMaxIncidents) return;
+  const auto checkpoint = std::ranges::find(incidents, Incident::Kind::checkpoint, &Incident::kind);
+  incidents.erase(checkpoint == incidents.end() ? incidents.begin() : checkpoint);
+}
+
+}  // namespace hemiola::record

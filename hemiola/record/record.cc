@@ -1,0 +1,188 @@
+#include "hemiola/record/record.h"
+
+#include <algorithm>
+#include <numeric>
+#include <tuple>
+#include <utility>
+
+namespace hemiola::record {
+namespace {
+
+constexpr double kShortestInterval = 1.0 / 8192;
+constexpr size_t kCausesPerInterval = 3;
+
+void keep_largest(std::map<uint32_t, double>& waited_for) {
+  while (waited_for.size() > kCausesPerInterval) {
+    waited_for.erase(std::ranges::min_element(waited_for, {}, [](auto& e) { return e.second; }));
+  }
+}
+
+// Adds `later`, the next process of the same node, to `into`.
+void combine(ProcessRecord& into, ProcessRecord later) {
+  const double seconds = std::max(into.interval_seconds, later.interval_seconds);
+  into.coarsen(seconds);
+  later.coarsen(seconds);
+  for (uint32_t i = 0; i < later.intervals.size(); ++i) {
+    into.interval(later.first_interval + i).add(later.intervals[i]);
+  }
+  into.workers = std::max(into.workers, later.workers);
+  into.ended = std::max(into.ended, later.ended);
+  into.last_began = later.last_began;
+  into.processes += later.processes;
+  for (const auto& [node, peer] : later.peers) into.peers[node].add(peer);
+  into.transfer_seconds += later.transfer_seconds;
+  into.transfer_bytes += later.transfer_bytes;
+  into.step_times.add(later.step_times);
+  into.incidents.insert(into.incidents.end(), later.incidents.begin(), later.incidents.end());
+  const size_t excess = std::max(into.incidents.size(), kMaxIncidents) - kMaxIncidents;
+  into.incidents.erase(into.incidents.begin(), into.incidents.begin() + std::ptrdiff_t(excess));
+}
+
+// Whether `whole` is a record of all processes that `part` is about.
+bool covers(const ProcessRecord& whole, const ProcessRecord& part) {
+  return whole.node == part.node && whole.began <= part.began &&
+         whole.last_began >= part.last_began;
+}
+
+}  // namespace
+
+double WorkerUsage::total_seconds() const {
+  return std::accumulate(seconds.begin(), seconds.end(), 0.0);
+}
+
+void WorkerUsage::add(const WorkerUsage& other, double factor) {
+  for (size_t i = 0; i < seconds.size(); ++i) seconds[i] += factor * other.seconds[i];
+  examples += factor * other.examples;
+  steps += factor * other.steps;
+  for (const auto& [node, time] : other.waited_for) waited_for[node] += factor * time;
+}
+
+void ProcessUsage::add(const ProcessUsage& other, double factor) {
+  bytes_sent += factor * other.bytes_sent;
+  messages_sent += factor * other.messages_sent;
+  cpu_seconds += factor * other.cpu_seconds;
+  rows_local += factor * other.rows_local;
+  rows_cached += factor * other.rows_cached;
+  rows_fetched += factor * other.rows_fetched;
+  staleness_sum += factor * other.staleness_sum;
+  staleness_count += factor * other.staleness_count;
+}
+
+void MetricPoint::add(const MetricPoint& other) {
+  count += other.count;
+  if (count <= 0) return;
+  time += (other.time - time) * other.count / count;
+  value += (other.value - value) * other.count / count;
+}
+
+void Peer::add(const Peer& other) {
+  latency = messages_received > 0 ? std::min(latency, other.latency) : other.latency;
+  waited_seconds += other.waited_seconds;
+  bytes_received += other.bytes_received;
+  messages_received += other.messages_received;
+  transfer_seconds += other.transfer_seconds;
+  transfer_bytes += other.transfer_bytes;
+}
+
+void StepTimes::add(const StepTimes& other) {
+  examples += other.examples;
+  seconds += other.seconds;
+  optimizer_steps += other.optimizer_steps;
+  optimizer_seconds += other.optimizer_seconds;
+  micro_batches_per_step = std::max(micro_batches_per_step, other.micro_batches_per_step);
+  stalls += other.stalls;
+  longest_stall = std::max(longest_stall, other.longest_stall);
+  if (samples.empty()) samples = other.samples;
+}
+
+void Interval::add(const Interval& other) {
+  workers.resize(std::max(workers.size(), other.workers.size()));
+  for (size_t w = 0; w < other.workers.size(); ++w) {
+    workers[w].add(other.workers[w]);
+    keep_largest(workers[w].waited_for);
+  }
+  process.add(other.process);
+  memory_bytes = std::max(memory_bytes, other.memory_bytes);
+  for (const auto& [name, point] : other.metrics) {
+    if (metrics.size() < kMaxMetrics || metrics.contains(name)) metrics[name].add(point);
+  }
+}
+
+WorkerUsage ProcessRecord::total() const {
+  WorkerUsage sum;
+  for (const Interval& each : intervals) {
+    for (const WorkerUsage& worker : each.workers) sum.add(worker);
+  }
+  sum.waited_for.clear();
+  for (const auto& [other, peer] : peers) sum.waited_for[other] = peer.waited_seconds;
+  return sum;
+}
+
+ProcessUsage ProcessRecord::process_total() const {
+  ProcessUsage sum;
+  for (const Interval& each : intervals) sum.add(each.process);
+  return sum;
+}
+
+Interval& ProcessRecord::interval(uint32_t number) {
+  const auto empty = [this] { return Interval{.workers = std::vector<WorkerUsage>(workers)}; };
+  if (intervals.empty()) first_interval = number;
+  if (number < first_interval) {
+    intervals.insert(intervals.begin(), first_interval - number, empty());
+    first_interval = number;
+  }
+  if (number - first_interval >= intervals.size()) {
+    intervals.resize(number - first_interval + 1, empty());
+  }
+  return intervals[number - first_interval];
+}
+
+void ProcessRecord::coarsen(double seconds) {
+  if (interval_seconds <= 0) interval_seconds = seconds;
+  uint32_t doublings = 0;
+  for (; interval_seconds < seconds; interval_seconds *= 2) ++doublings;
+  if (doublings == 0) return;
+  uint64_t number = first_interval;
+  for (const Interval& fine : std::exchange(intervals, {})) {
+    interval(static_cast<uint32_t>(number++ >> std::min(doublings, 63U))).add(fine);
+  }
+}
+
+double interval_seconds_at(double time) {
+  double seconds = kShortestInterval;
+  while (seconds * kMaxIntervals <= time) seconds *= 2;
+  return seconds;
+}
+
+double RunRecord::seconds() const {
+  double end = 0;
+  for (const ProcessRecord& process : processes) end = std::max(end, process.ended);
+  return end;
+}
+
+std::vector<Incident> RunRecord::incidents() const {
+  std::vector<Incident> all;
+  for (const ProcessRecord& process : processes) {
+    all.insert(all.end(), process.incidents.begin(), process.incidents.end());
+  }
+  std::ranges::stable_sort(all, {}, &Incident::time);
+  return all;
+}
+
+void RunRecord::merge(ProcessRecord process) {
+  for (const ProcessRecord& known : processes) {
+    if (covers(known, process) && (known.ended >= process.ended || !covers(process, known))) return;
+  }
+  std::erase_if(processes, [&](const ProcessRecord& known) { return covers(process, known); });
+  const uint32_t node = process.node;
+  const auto order = [](const ProcessRecord& p) { return std::pair(p.node, p.began); };
+  const auto place = std::ranges::upper_bound(processes, order(process), {}, order);
+  processes.insert(place, std::move(process));
+
+  const auto of_node = std::ranges::equal_range(processes, node, {}, &ProcessRecord::node);
+  if (of_node.size() <= kMaxProcessesPerNode) return;
+  combine(of_node[0], std::move(of_node[1]));
+  processes.erase(of_node.begin() + 1);
+}
+
+}  // namespace hemiola::record

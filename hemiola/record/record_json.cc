@@ -1,0 +1,465 @@
+#include "hemiola/record/record_json.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <cmath>
+#include <span>
+#include <utility>
+
+#include "hemiola/error.h"
+#include "hemiola/io/untrusted.h"
+
+namespace hemiola::record {
+namespace {
+
+constexpr uint32_t kFormat = 1;
+constexpr size_t kMaxWorkers = 4096;
+constexpr uint32_t kMaxNode = 1 << 16;
+constexpr double kMaxSeconds = 1e10, kMaxAmount = 1e24;
+
+template <class T>
+struct NumberField {
+  const char* name;
+  double T::*member;
+};
+constexpr NumberField<ProcessUsage> kUsageFields[] = {
+    {"bytes_sent", &ProcessUsage::bytes_sent},
+    {"messages_sent", &ProcessUsage::messages_sent},
+    {"cpu_seconds", &ProcessUsage::cpu_seconds},
+    {"rows_local", &ProcessUsage::rows_local},
+    {"rows_cached", &ProcessUsage::rows_cached},
+    {"rows_fetched", &ProcessUsage::rows_fetched},
+    {"staleness_sum", &ProcessUsage::staleness_sum},
+    {"staleness_count", &ProcessUsage::staleness_count}};
+constexpr NumberField<Peer> kPeerFields[] = {
+    {"waited_seconds", &Peer::waited_seconds},       {"bytes_received", &Peer::bytes_received},
+    {"messages_received", &Peer::messages_received}, {"latency", &Peer::latency},
+    {"transfer_seconds", &Peer::transfer_seconds},   {"transfer_bytes", &Peer::transfer_bytes}};
+constexpr NumberField<StepTimes> kStepFields[] = {
+    {"examples", &StepTimes::examples},
+    {"seconds", &StepTimes::seconds},
+    {"optimizer_steps", &StepTimes::optimizer_steps},
+    {"optimizer_seconds", &StepTimes::optimizer_seconds},
+    {"micro_batches_per_step", &StepTimes::micro_batches_per_step},
+    {"stalls", &StepTimes::stalls},
+    {"longest_stall", &StepTimes::longest_stall}};
+constexpr NumberField<ProcessRecord> kTotalFields[] = {
+    {"transfer_seconds", &ProcessRecord::transfer_seconds},
+    {"transfer_bytes", &ProcessRecord::transfer_bytes},
+    {"fetch_seconds", &ProcessRecord::fetch_seconds}};
+
+// Writing.
+
+double rounded(double value, int digits) {
+  if (value == 0 || !std::isfinite(value)) return value;
+  const double shift = digits - 1 - std::floor(std::log10(std::abs(value)));
+  if (std::abs(shift) > 22) return value;  // larger powers of ten are not exact
+  const double power = std::pow(10.0, std::abs(shift));
+  return shift >= 0 ? std::round(value * power) / power : std::round(value / power) * power;
+}
+
+// A time or a count. Corrections (worker_meter.h) can leave tiny remainders of either sign.
+Json amount(double value) {
+  value = value < 1e-10 ? 0 : rounded(value, 4);
+  return value == std::floor(value) && value < 1e15 ? Json(static_cast<uint64_t>(value)) : value;
+}
+
+// Adds an array with one number for each element, unless all are zero.
+template <class Range, class Get>
+void add_column(Json::Object& into, std::string_view name, const Range& elements, const Get& get) {
+  if (std::ranges::all_of(elements, [&](const auto& e) { return get(e) < 1e-10; })) return;
+  Json::Array column;
+  column.reserve(elements.size());
+  for (const auto& element : elements) column.push_back(amount(get(element)));
+  into.emplace_back(name, std::move(column));
+}
+
+Json worker_json(std::span<const Interval> intervals, size_t worker) {
+  const WorkerUsage idle;
+  const auto usage = [&](const Interval& in) -> const WorkerUsage& {
+    return worker < in.workers.size() ? in.workers[worker] : idle;
+  };
+  Json::Object json;
+  for (size_t a = 0; a < kActivityNames.size(); ++a) {
+    add_column(json, kActivityNames[a], intervals, [&](auto& in) { return usage(in).seconds[a]; });
+  }
+  add_column(json, "examples", intervals, [&](auto& in) { return usage(in).examples; });
+  add_column(json, "steps", intervals, [&](auto& in) { return usage(in).steps; });
+  Json::Array nodes;
+  bool has_waited = false;
+  for (const Interval& interval : intervals) {
+    const auto& causes = usage(interval).waited_for;
+    const auto most = std::ranges::max_element(causes, {}, [](auto& e) { return e.second; });
+    has_waited = has_waited || !causes.empty();
+    nodes.push_back(causes.empty() ? Json() : Json(most->first));
+  }
+  if (has_waited) json.emplace_back("waited_for", std::move(nodes));
+  return json;
+}
+
+Json metrics_json(std::span<const Interval> intervals) {
+  std::map<std::string, Json::Array> curves;
+  for (const Interval& interval : intervals) {
+    for (const auto& [name, point] : interval.metrics) {
+      curves[name].push_back(
+          Json::Array{rounded(point.time, 7), rounded(point.value, 6), amount(point.count)});
+    }
+  }
+  return Json::Object(curves.begin(), curves.end());
+}
+
+Json peers_json(const std::map<uint32_t, Peer>& peers) {
+  Json::Array nodes;
+  for (const auto& [node, peer] : peers) nodes.emplace_back(node);
+  Json::Object json;
+  json.emplace_back("node", std::move(nodes));
+  for (const auto& field : kPeerFields) {
+    add_column(json, field.name, peers, [&](auto& entry) { return entry.second.*field.member; });
+  }
+  return json;
+}
+
+Json step_times_json(const StepTimes& times) {
+  Json::Object json;
+  for (const auto& field : kStepFields)
+    json.emplace_back(field.name, rounded(times.*field.member, 6));
+  add_column(json, "samples", times.samples, [](double seconds) { return seconds; });
+  return json;
+}
+
+Json incident_json(const Incident& incident) {
+  return Json::Object{{"kind", kIncidentNames[static_cast<size_t>(incident.kind)]},
+                      {"time", rounded(incident.time, 7)},
+                      {"node", incident.node},
+                      {"pause_seconds", amount(incident.pause_seconds)}};
+}
+
+Json facts_json(const RunFacts& facts) {
+  Json::Array tables;
+  for (const TableFacts& table : facts.tables) {
+    tables.push_back(Json::Object{{"name", table.name}, {"rows", table.rows}, {"dim", table.dim}});
+  }
+  return Json::Object{
+      {"id", facts.id},
+      {"job", facts.job},
+      {"model", facts.model},
+      {"scheme", facts.scheme},
+      {"simulated", facts.simulated},
+      {"started_at", facts.started_at},
+      {"generation", facts.generation},
+      {"nodes", facts.nodes},
+      {"state", kStateNames[static_cast<size_t>(facts.state)]},
+      {"failure", facts.failure},
+      {"epochs", facts.epochs},
+      {"rows_lost", facts.rows_lost},
+      {"final_metrics", Json::Object(facts.final_metrics.begin(), facts.final_metrics.end())},
+      {"micro_batches", facts.micro_batches},
+      {"dense_values", facts.dense_values},
+      {"tables", std::move(tables)},
+      {"settings", Json::Object(facts.settings.begin(), facts.settings.end())},
+      {"written_settings",
+       Json::Array(facts.written_settings.begin(), facts.written_settings.end())}};
+}
+
+// Reading.
+
+// The fields of one object. A missing field is zero or empty, and one of the wrong type is an
+// error.
+class Fields {
+ public:
+  Fields(const Json& json, const std::string& place) : json_(json), place_(place) {
+    if (!json.object() && !json.is_null()) fail("a part of it", "an object");
+  }
+
+  [[noreturn]] void fail(std::string_view name, std::string_view expected) const {
+    throw Error(fmt::format("{} is not a valid record of a run: `{}` should be {}", place_, name,
+                            expected));
+  }
+
+  const Json& operator[](std::string_view name) const {
+    const Json* found = json_.find(name);
+    return found ? *found : null_;
+  }
+  Fields nested(const Json& json) const { return {json, place_}; }
+
+  double number_in(const Json& json, std::string_view name, double most = kMaxAmount) const {
+    const auto value = json.is_null() ? 0 : json.number();
+    if (!value || !(*value >= 0 && *value <= most)) fail(name, fmt::format("from 0 to {}", most));
+    return *value;
+  }
+  double number(std::string_view name, double most = kMaxAmount) const {
+    return number_in((*this)[name], name, most);
+  }
+  uint32_t whole(std::string_view name, uint32_t most = UINT32_MAX) const {
+    return static_cast<uint32_t>(number(name, most));
+  }
+  uint64_t large_whole(std::string_view name) const {
+    uint64_t value = 0;
+    if (!(*this)[name].is_null() && !(*this)[name].whole(value)) fail(name, "a whole number");
+    return value;
+  }
+  bool flag(std::string_view name) const { return (*this)[name] == Json(true); }
+  std::string text_in(const Json& json, std::string_view name) const {
+    if (!json.text() && !json.is_null()) fail(name, "a text");
+    return json.text() ? *json.text() : "";
+  }
+  std::string text(std::string_view name) const { return text_in((*this)[name], name); }
+  std::span<const Json> list_in(const Json& json, std::string_view name, size_t most) const {
+    if (json.is_null()) return {};
+    if (!json.array() || json.array()->size() > most) {
+      fail(name, fmt::format("a list of at most {} elements", most));
+    }
+    return *json.array();
+  }
+  std::span<const Json> list(std::string_view name, size_t most = SIZE_MAX) const {
+    return list_in((*this)[name], name, most);
+  }
+  std::span<const Json::Object::value_type> entries(std::string_view name) const {
+    const Json& json = (*this)[name];
+    if (json.is_null()) return {};
+    if (!json.object()) fail(name, "an object");
+    return *json.object();
+  }
+  template <class Enum, size_t kCount>
+  Enum choice(std::string_view name, const std::array<std::string_view, kCount>& names) const {
+    const auto found = std::ranges::find(names, text(name));
+    if (found == names.end()) fail(name, fmt::format("a name such as `{}`", names[0]));
+    return static_cast<Enum>(found - names.begin());
+  }
+  // Calls set(index, number) for each element of a column.
+  template <class Set>
+  void column(std::string_view name, size_t most, const Set& set) const {
+    const auto values = list(name, most);
+    for (size_t i = 0; i < values.size(); ++i) set(i, number_in(values[i], name));
+  }
+
+ private:
+  const Json& json_;
+  const std::string& place_;
+  const Json null_;
+};
+
+// Calls set(interval, number) for each element of a column of the process's intervals.
+template <class Set>
+void read_column(const Fields& fields, std::string_view name, ProcessRecord& process, Set set) {
+  fields.column(name, kMaxIntervals - process.first_interval, [&](size_t i, double value) {
+    set(process.interval(process.first_interval + static_cast<uint32_t>(i)), value);
+  });
+}
+
+void read_worker(const Fields& fields, size_t w, ProcessRecord& process) {
+  for (size_t a = 0; a < kActivityNames.size(); ++a) {
+    read_column(fields, kActivityNames[a], process,
+                [&](Interval& in, double value) { in.workers[w].seconds[a] = value; });
+  }
+  read_column(fields, "examples", process,
+              [&](Interval& in, double n) { in.workers[w].examples = n; });
+  read_column(fields, "steps", process, [&](Interval& in, double n) { in.workers[w].steps = n; });
+  const auto nodes = fields.list("waited_for", kMaxIntervals);
+  for (size_t i = 0; i < std::min(nodes.size(), process.intervals.size()); ++i) {
+    if (nodes[i].is_null()) continue;
+    WorkerUsage& usage = process.intervals[i].workers[w];
+    const auto node = static_cast<uint32_t>(fields.number_in(nodes[i], "waited_for", kMaxNode));
+    usage.waited_for[node] = usage[Activity::waiting];
+  }
+}
+
+void read_metrics(const Fields& fields, ProcessRecord& process) {
+  for (const auto& [name, curve] : fields.entries("metrics")) {
+    for (const Json& element : fields.list_in(curve, "metrics", kMaxIntervals)) {
+      const auto point = fields.list_in(element, "metrics", 3);
+      if (point.size() != 3 || !point[1].number()) fields.fail("metrics", "triples of numbers");
+      const double time = fields.number_in(point[0], "metrics", kMaxSeconds);
+      // Rounding may have moved the time over the edge of its interval.
+      const double number = std::clamp<double>(time / process.interval_seconds,
+                                               process.first_interval, kMaxIntervals - 1);
+      process.interval(static_cast<uint32_t>(number))
+          .metrics[name]
+          .add({time, *point[1].number(), fields.number_in(point[2], "metrics")});
+    }
+  }
+}
+
+void read_intervals(const Fields& fields, ProcessRecord& process) {
+  const auto workers = fields.list("workers", kMaxWorkers);
+  process.workers = static_cast<uint32_t>(workers.size());
+  process.interval_seconds = fields.number("interval_seconds", kMaxSeconds);
+  int exponent = 0;
+  if (std::frexp(process.interval_seconds, &exponent) != 0.5 ||
+      process.interval_seconds < interval_seconds_at(0)) {
+    fields.fail("interval_seconds", "a power of two");
+  }
+  process.first_interval = fields.whole("first_interval", kMaxIntervals - 1);
+  process.interval(process.first_interval);
+  for (size_t w = 0; w < workers.size(); ++w) read_worker(fields.nested(workers[w]), w, process);
+  for (const auto& field : kUsageFields) {
+    read_column(fields, field.name, process,
+                [&](Interval& in, double value) { in.process.*field.member = value; });
+  }
+  read_column(fields, "memory_bytes", process, [](Interval& in, double n) { in.memory_bytes = n; });
+  read_metrics(fields, process);
+}
+
+std::map<uint32_t, Peer> peers_in(const Fields& fields) {
+  const auto nodes = fields.list("node", kMaxNode);
+  std::vector<Peer> listed(nodes.size());
+  for (const auto& field : kPeerFields) {
+    fields.column(field.name, nodes.size(),
+                  [&](size_t i, double value) { listed[i].*field.member = value; });
+  }
+  std::map<uint32_t, Peer> peers;
+  for (size_t i = 0; i < nodes.size(); ++i) {
+    peers[static_cast<uint32_t>(fields.number_in(nodes[i], "node", kMaxNode))] = listed[i];
+  }
+  return peers;
+}
+
+RunFacts facts_in(const Fields& fields) {
+  RunFacts facts{.id = fields.text("id"),
+                 .job = fields.text("job"),
+                 .model = fields.text("model"),
+                 .scheme = fields.text("scheme"),
+                 .simulated = fields.flag("simulated"),
+                 .started_at = fields.number("started_at", kMaxSeconds),
+                 .generation = fields.whole("generation"),
+                 .nodes = fields.whole("nodes", kMaxNode),
+                 .state = fields.choice<RunFacts::State>("state", kStateNames),
+                 .failure = fields.text("failure"),
+                 .epochs = fields.whole("epochs"),
+                 .rows_lost = fields.large_whole("rows_lost"),
+                 .micro_batches = fields.flag("micro_batches"),
+                 .dense_values = fields.large_whole("dense_values")};
+  for (const auto& [name, value] : fields.entries("final_metrics")) {
+    if (value.number()) facts.final_metrics[name] = *value.number();
+  }
+  for (const Json& element : fields.list("tables")) {
+    const Fields table = fields.nested(element);
+    facts.tables.push_back({table.text("name"), table.large_whole("rows"), table.whole("dim")});
+  }
+  for (const auto& [key, value] : fields.entries("settings")) {
+    facts.settings[key] = fields.text_in(value, "settings");
+  }
+  for (const Json& key : fields.list("written_settings")) {
+    facts.written_settings.push_back(fields.text_in(key, "written_settings"));
+  }
+  return facts;
+}
+
+std::string record_path(const std::string& run_folder) {
+  return fmt::format("{}/{}", run_folder, kRecordFile);
+}
+
+}  // namespace
+
+Json to_json(const ProcessRecord& process, uint32_t from_interval, bool with_incidents) {
+  const uint32_t first = std::max(process.first_interval, from_interval);
+  const auto intervals =
+      std::span(process.intervals)
+          .subspan(std::min<size_t>(first - process.first_interval, process.intervals.size()));
+  Json::Array workers, hot_rows, incidents;
+  for (size_t w = 0; w < process.workers; ++w) workers.push_back(worker_json(intervals, w));
+  for (const HotRow& row : process.hot_rows) {
+    hot_rows.push_back(
+        Json::Object{{"table", row.table}, {"key", row.key}, {"seconds", amount(row.seconds)}});
+  }
+  for (const Incident& incident : process.incidents) {
+    if (with_incidents) incidents.push_back(incident_json(incident));
+  }
+  Json::Object json = {{"node", process.node},
+                       {"host", process.host},
+                       {"cores", process.cores},
+                       {"uses_network", process.uses_network},
+                       {"began", process.began},
+                       {"ended", process.ended},
+                       {"processes", process.processes},
+                       {"last_began", process.last_began},
+                       {"interval_seconds", process.interval_seconds},
+                       {"first_interval", first}};
+  json.emplace_back("workers", std::move(workers));
+  for (const auto& field : kUsageFields) {
+    add_column(json, field.name, intervals, [&](auto& in) { return in.process.*field.member; });
+  }
+  add_column(json, "memory_bytes", intervals, [](auto& in) { return in.memory_bytes; });
+  json.emplace_back("metrics", metrics_json(intervals));
+  json.emplace_back("peers", peers_json(process.peers));
+  for (const auto& field : kTotalFields)
+    json.emplace_back(field.name, amount(process.*field.member));
+  json.emplace_back("step_times", step_times_json(process.step_times));
+  json.emplace_back("hot_rows", std::move(hot_rows));
+  json.emplace_back("incidents", std::move(incidents));
+  return json;
+}
+
+ProcessRecord process_from_json(const Json& json, const std::string& place) {
+  const Fields fields(json, place);
+  ProcessRecord process{.node = fields.whole("node", kMaxNode),
+                        .host = fields.text("host"),
+                        .cores = fields.whole("cores"),
+                        .uses_network = fields.flag("uses_network"),
+                        .began = fields.number("began", kMaxSeconds),
+                        .ended = fields.number("ended", kMaxSeconds),
+                        .processes = fields.whole("processes"),
+                        .last_began = fields.number("last_began", kMaxSeconds)};
+  read_intervals(fields, process);
+  process.peers = peers_in(fields.nested(fields["peers"]));
+  for (const auto& field : kTotalFields) process.*field.member = fields.number(field.name);
+  const Fields times = fields.nested(fields["step_times"]);
+  for (const auto& field : kStepFields) process.step_times.*field.member = times.number(field.name);
+  times.column("samples", kMaxIntervals,
+               [&](size_t, double seconds) { process.step_times.samples.push_back(seconds); });
+  for (const Json& element : fields.list("hot_rows")) {
+    const Fields row = fields.nested(element);
+    process.hot_rows.push_back({row.text("table"), row.large_whole("key"), row.number("seconds")});
+  }
+  for (const Json& element : fields.list("incidents", kMaxIncidents)) {
+    const Fields incident = fields.nested(element);
+    process.incidents.push_back({incident.choice<Incident::Kind>("kind", kIncidentNames),
+                                 incident.number("time", kMaxSeconds),
+                                 incident.whole("node", kMaxNode),
+                                 incident.number("pause_seconds", kMaxSeconds)});
+  }
+  return process;
+}
+
+Json to_json(RunRecord record) {
+  double seconds = interval_seconds_at(record.seconds());
+  for (const ProcessRecord& p : record.processes) seconds = std::max(seconds, p.interval_seconds);
+  Json::Array processes;
+  for (ProcessRecord& process : record.processes) {
+    process.coarsen(seconds);
+    processes.push_back(to_json(process));
+  }
+  Json::Object json = {{"hemiola_record", kFormat}, {"run", facts_json(record.facts)}};
+  json.emplace_back("processes", std::move(processes));
+  return json;
+}
+
+RunRecord parse_record(std::string_view text, const std::string& place) {
+  const Json json = parse_json(text, place);
+  const Fields fields(json, place);
+  if (fields.whole("hemiola_record") > kFormat) {
+    throw Error(place + " is from a later version of Hemiola; use that version to read it");
+  }
+  if (fields.whole("hemiola_record") != kFormat) fields.fail("hemiola_record", "1");
+  RunRecord record{facts_in(fields.nested(fields["run"]))};
+  for (const Json& process : fields.list("processes")) {
+    record.merge(process_from_json(process, place));
+  }
+  return record;
+}
+
+bool has_record(const std::string& run_folder) { return is_regular_file(record_path(run_folder)); }
+
+RunRecord read_record(const std::string& run_folder) {
+  const std::string path = record_path(run_folder);
+  refuse_special_file(path);
+  if (!has_record(run_folder)) {
+    throw Error(fmt::format(
+        "there is no {}; name a run that has begun to train, and that Hemiola 0.2 or later made",
+        path));
+  }
+  return parse_record(read_regular_file(path), path);
+}
+
+}  // namespace hemiola::record

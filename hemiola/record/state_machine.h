@@ -1,0 +1,84 @@
+// Brings the records of all nodes together, so that they survive the failure of any one node.
+//
+// Every node keeps the record of its own process (node_recorder.h), and regularly sends what has
+// changed to the *collectors*. These are the leader, which coordinates the job and writes the file,
+// and the member that would take over from it. A node that becomes a collector, or whose link was
+// broken, gets the whole record again, and the earlier collectors pass on what they have collected.
+// So the part of a failed node is lost only if both collectors fail before they are replaced, and
+// even then the file has what the leader had written.
+//
+// No message is acknowledged and nobody waits for one, so recording cannot hold up a job. A later
+// record of a process simply replaces an earlier one, which makes repetitions harmless.
+//
+// The leader also answers the others' questions for its time (shared_clock.h), and notes which
+// nodes have failed, left and joined.
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <set>
+#include <vector>
+
+#include "hemiola/core/state_machine.h"
+#include "hemiola/record/node_recorder.h"
+
+namespace hemiola::record {
+
+// Sends this node's record to the collectors now. It is done at once.
+struct SendRecord : Call {
+  SendRecord() : Call(StateMachineId::record) {}
+};
+
+// Deliberate defects, which the tests must notice.
+enum class RecordSabotage : uint8_t { none, single_collector, nothing_passed_on };
+
+class RecordStateMachine final : public StateMachine {
+ public:
+  struct Options {
+    NodeId self;
+    // A node sends its record more often while the run is young, but not more often than this.
+    Duration shortest_period = milliseconds(50);
+    // Called on the leader after each period.
+    std::function<void()> on_period = {};
+    RecordSabotage sabotage = RecordSabotage::none;
+  };
+
+  // `recorder` must outlive this.
+  RecordStateMachine(Options options, NodeRecorder& recorder)
+      : options_(std::move(options)), recorder_(recorder) {}
+
+  void on(Event& event, Instant now, Outbox& out) override;
+
+ private:
+  struct Collector {
+    NodeId node;
+    uint64_t instance = 0;    // tells its process from an earlier one
+    bool has_record = false;  // it has got all that this node has sent so far
+    bool has_others = false;  // and the records of other processes that this node has
+  };
+
+  void on_notice(const Notice& notice, Instant now, Outbox& out);
+  void on_membership(const Membership& membership);
+  void on_job_started(Instant now, Outbox& out);
+  void on_message(const Envelope& message, Instant now, Outbox& out);
+  void tick(Instant now, Outbox& out);
+  void send_records(Instant now, Outbox& out);
+  void ask_for_time(Instant now, Outbox& out);
+  void note_changed_members(Instant now);
+  Duration period(Instant now) const;
+  bool leads() const { return !collectors_.empty() && collectors_[0].node == options_.self; }
+
+  const Options options_;
+  NodeRecorder& recorder_;
+  Membership membership_;
+  std::vector<Collector> collectors_;  // the leader first
+  std::optional<Instant> started_at_;
+  Instant next_sending_;
+
+  // About the change of the membership that is under way.
+  std::vector<Member> working_;  // the members when work last began
+  std::vector<Member> leaving_;  // those that have asked to leave since
+  std::optional<Instant> paused_at_;
+};
+
+}  // namespace hemiola::record

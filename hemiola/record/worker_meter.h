@@ -1,0 +1,116 @@
+// Measures how one worker (a training thread) spends its time.
+//
+// The worker reports each change of its Activity, and the meter adds the time up in short spans.
+// The node's event loop takes these spans several times a second, and enters them into the record
+// (process_recorder.h).
+//
+// Two things are known only afterwards: whether a blocked worker was waiting for another worker or
+// for messages, and whether a step has stalled. Time that was already handed over is then corrected
+// by a further span, in which one activity has a negative time.
+#pragma once
+
+#include <atomic>
+#include <mutex>
+#include <optional>
+#include <vector>
+
+#include "hemiola/core/state_machine.h"
+#include "hemiola/record/record.h"
+
+namespace hemiola::record {
+
+// Thread safety: take() and set_resolution() may be called from any thread, and the other methods
+// from the thread that runs the worker's program.
+class WorkerMeter {
+ public:
+  struct Span {
+    Instant begin, end;
+    WorkerUsage usage;
+  };
+  // A row of a table, and the time for which the worker was blocked because of it.
+  struct BlockingRow {
+    TableId table;
+    Key key;
+    double seconds = 0;
+  };
+  // The first two are what is new since the last take(); the others are totals.
+  struct Reading {
+    std::vector<Span> spans;
+    ProcessUsage row_reads;
+    StepTimes step_times;
+    std::vector<BlockingRow> hot_rows;
+    double fetch_seconds = 0;
+    Duration blocked;  // communicating and waiting
+  };
+
+  // The first call starts the measurement. Returns the previous activity.
+  Activity switch_to(Activity activity, Instant now);
+
+  // The worker is blocked between these two calls. The time up to `cause` counts as waiting for its
+  // node, and the rest as communicating. Returns how long the worker was blocked.
+  void begin_call(Instant now);
+  Duration end_call(Instant now, const std::optional<Cause>& cause);
+  // The call has ended without an answer, because the set of nodes changes.
+  void abort_call(Instant now);
+
+  // The computing since the previous step, or since one of the next two calls, was one step.
+  void end_step(size_t examples, Instant now);
+  // A micro-batch begins. The computing since the last one was that of the optimizer, and
+  // `optimizer_steps` whole steps have ended meanwhile. `in_step` micro-batches make up its step.
+  void begin_micro_batch(uint64_t optimizer_steps, uint32_t in_step, Instant now);
+  // The computing since the previous step belongs to no step, because a collective operation has
+  // followed it.
+  void forget_step();
+  // How long the worker has computed in its current step.
+  Duration computed_in_step(Instant now);
+
+  void add_row_reads(const ProcessUsage& reads);
+  void add_blocking_row(const BlockingRow& row);
+
+  Reading take(Instant now);
+  // Spans are about this long, unless a single activity lasts longer.
+  void set_resolution(Duration length) { resolution_ns_ = length.ns; }
+  Duration resolution() const { return {resolution_ns_.load(std::memory_order_relaxed)}; }
+
+ private:
+  // Learns the usual time per example, and tells by how much a step exceeds it.
+  class StallDetector {
+   public:
+    double stalled_seconds(double seconds, double examples);
+
+   private:
+    double usual_ = 0;
+    uint32_t steps_ = 0;
+  };
+  // The computing of the current step.
+  struct Step {
+    Duration computed;
+    Instant longest_begin, longest_end;  // its longest part without a call
+  };
+
+  // Counts the current activity up to `now`.
+  void advance(Instant now);
+  void book(Instant begin, Instant end, Activity activity, std::optional<NodeId> cause = {});
+  void close_span();
+  // Takes back what take() has counted of the current call, and returns when the call began.
+  Instant withdraw_call();
+  // Ends the current step, and returns its computing time without a stall.
+  double close_step(StallDetector& detector, double examples);
+  void sample_step(double seconds_per_example);
+
+  std::atomic<int64_t> resolution_ns_ = seconds(interval_seconds_at(0)).ns;
+  std::mutex mutex_;  // guards all that follows
+  bool is_running_ = false;
+  Activity activity_ = Activity::paused;
+  Instant activity_began_;  // or when the last call or step ended
+  Instant counted_until_;
+  bool is_in_call_ = false;
+  Span open_;  // it ends at counted_until_
+  Step step_;
+  bool follows_micro_batch_ = false;
+  StallDetector step_stalls_, optimizer_stalls_;
+  uint64_t steps_ = 0, steps_per_sample_ = 1;
+  Reading reading_;
+};
+
+}  // namespace hemiola::record

@@ -1,0 +1,111 @@
+#include "hemiola/runtime/metered_worker.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "hemiola/cluster/calls.h"
+#include "hemiola/table/calls.h"
+
+namespace hemiola::runtime {
+namespace {
+
+bool is_collective(const Call& call) {
+  return call.target == StateMachineId::cluster &&
+         static_cast<const ClusterCall&>(call).op == ClusterOp::reduce;
+}
+
+const table::FetchCall* as_fetch(const Call& call) {
+  const bool is_fetch =
+      call.target == StateMachineId::table &&
+      static_cast<const table::TableCall&>(call).operation == table::TableCall::Operation::fetch;
+  return is_fetch ? static_cast<const table::FetchCall*>(&call) : nullptr;
+}
+
+}  // namespace
+
+record::Activity MeteredWorker::switch_to(record::Activity activity) {
+  return meter_ ? meter_->switch_to(activity, recorder_->now()) : activity;
+}
+
+void MeteredWorker::begin_micro_batch(uint64_t step, uint32_t in_step) {
+  const uint64_t ended = step - std::min(step, std::exchange(last_step_, step));
+  if (meter_) meter_->begin_micro_batch(ended, in_step, recorder_->now());
+}
+
+void MeteredWorker::Port::start_measuring(std::function<record::ProcessUsage()> row_reads,
+                                          bool has_keys) {
+  is_measuring_ = worker_.meter_ != nullptr;
+  row_reads_ = std::move(row_reads);
+  has_keys_ = has_keys;
+}
+
+// A worker that posts a call may run the node's event loop for a while.
+void MeteredWorker::Port::post(Call& call) {
+  if (!is_measuring_) return real_.post(call);
+  if (is_collective(call)) worker_.meter_->forget_step();
+  worker_.meter_->begin_call(worker_.recorder_->now());
+  real_.post(call);
+  worker_.meter_->end_call(worker_.recorder_->now(), std::nullopt);
+}
+
+void MeteredWorker::Port::wait(Call& call) {
+  if (!is_measuring_ || call.is_done()) return real_.wait(call);
+  record::WorkerMeter& meter = *worker_.meter_;
+  meter.begin_call(worker_.recorder_->now());
+  try {
+    real_.wait(call);
+  } catch (const std::exception&) {
+    meter.abort_call(worker_.recorder_->now());
+    throw;
+  }
+  const bool is_own = call.cause && call.cause->worker == static_cast<uint16_t>(worker().value);
+  const Duration blocked =
+      meter.end_call(worker_.recorder_->now(), is_own ? std::nullopt : call.cause);
+  if (has_keys_) blame_a_row(call, blocked);
+}
+
+void MeteredWorker::Port::blame_a_row(const Call& call, Duration blocked) {
+  const table::FetchCall* first = as_fetch(call);
+  if (!first) return;
+  const auto for_each_list = [&](const auto& use) {
+    use(first->table, first->keys), use(first->table, first->leased_out);
+    for (const table::FetchCall* other : first->companions) {
+      use(other->table, other->keys), use(other->table, other->leased_out);
+    }
+  };
+  uint64_t rows = 0;
+  for_each_list([&](TableId, const std::vector<Key>& keys) { rows += keys.size(); });
+  if (rows == 0) return;
+  auto chosen = static_cast<int64_t>(random_.below(rows));
+  for_each_list([&](TableId table, const std::vector<Key>& keys) {
+    if (chosen >= 0 && chosen < std::ssize(keys)) {
+      worker_.meter_->add_blocking_row(
+          {table, keys[static_cast<size_t>(chosen)], blocked.seconds()});
+    }
+    chosen -= std::ssize(keys);
+  });
+}
+
+// The operating system cannot sleep for very short times, so those are added up first.
+void MeteredWorker::Port::slow_down() {
+  const Instant start = worker_.recorder_->now();
+  const Duration computed = worker_.meter_->computed_in_step(start);
+  owed_sleep_ = owed_sleep_ + seconds((worker_.slowdown_ - 1) * computed.seconds());
+  if (owed_sleep_ < milliseconds(1)) return;
+  real_.sleep(owed_sleep_);
+  owed_sleep_ = owed_sleep_ - (worker_.recorder_->now() - start);
+}
+
+void MeteredWorker::Port::note_step(size_t examples) {
+  if (!is_measuring_) return;
+  if (worker_.slowdown_ > 1) slow_down();
+  const Instant now = worker_.recorder_->now();
+  worker_.meter_->end_step(examples, now);
+  if (now < next_reads_) return;
+  next_reads_ = now + std::min(worker_.meter_->resolution(), milliseconds(20));
+  record::ProcessUsage reads = row_reads_();
+  reads.add(std::exchange(reported_reads_, reads), -1);
+  worker_.meter_->add_row_reads(reads);
+}
+
+}  // namespace hemiola::runtime

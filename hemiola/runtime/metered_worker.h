@@ -1,0 +1,86 @@
+// Connects one worker to its meter (record/worker_meter.h), which measures how it spends its time.
+//
+// Whenever a worker blocks, it does so in its WorkerPort. So a wrapper of that port sees all
+// communication and waiting, under every scheme. The rest of the runtime only has to say when the
+// worker evaluates or saves. In a run that is not recorded, all of this does nothing.
+#pragma once
+
+#include <functional>
+
+#include "hemiola/core/random.h"
+#include "hemiola/core/worker_port.h"
+#include "hemiola/record/node_recorder.h"
+
+namespace hemiola::runtime {
+
+// Thread safety: belongs to the thread that runs the user's training code for this worker.
+class MeteredWorker {
+ public:
+  // `recorder` may be null, and must otherwise outlive this. `index` counts within the node. Each
+  // step is made to take `slowdown` times as long, which is an injected fault.
+  MeteredWorker(record::NodeRecorder* recorder, size_t index, double slowdown)
+      : recorder_(recorder),
+        meter_(recorder ? &recorder->meter(index) : nullptr),
+        slowdown_(slowdown) {}
+
+  // Returns the previous activity.
+  record::Activity switch_to(record::Activity activity);
+  // A micro-batch of the job's step number `step` begins; that step has `in_step` of them.
+  void begin_micro_batch(uint64_t step, uint32_t in_step);
+
+  // Switches to an activity for as long as it lives.
+  class Scope {
+   public:
+    Scope(MeteredWorker& worker, record::Activity activity)
+        : worker_(worker), before_(worker.switch_to(activity)) {}
+    ~Scope() { worker_.switch_to(before_); }
+    Scope(const Scope&) = delete;
+    Scope& operator=(const Scope&) = delete;
+
+   private:
+    MeteredWorker& worker_;
+    const record::Activity before_;
+  };
+
+  // The worker's port for one generation, the time between two changes of the set of nodes.
+  class Port final : public WorkerPort {
+   public:
+    Port(WorkerPort& real, MeteredWorker& worker) : real_(real), worker_(worker) {}
+
+    // Only the calls between these two are measured, because the others come from another thread
+    // (worker_slot.h). `row_reads` returns the generation's totals so far. `has_keys` is false if
+    // tables are fetched by partition instead of by row.
+    void start_measuring(std::function<record::ProcessUsage()> row_reads, bool has_keys);
+    void stop_measuring() { is_measuring_ = false; }
+
+    WorkerId worker() const override { return real_.worker(); }
+    void post(Call& call) override;
+    void wait(Call& call) override;
+    Instant now() override { return real_.now(); }
+    void spend(Duration cost) override { real_.spend(cost); }
+    void sleep(Duration time) override { real_.sleep(time); }
+    void note_step(size_t examples) override;
+
+   private:
+    // Charges the time to one of the rows that the call has fetched, chosen at random.
+    void blame_a_row(const Call& call, Duration blocked);
+    void slow_down();
+
+    WorkerPort& real_;
+    MeteredWorker& worker_;
+    bool is_measuring_ = false, has_keys_ = false;
+    std::function<record::ProcessUsage()> row_reads_;
+    record::ProcessUsage reported_reads_;
+    Instant next_reads_;
+    Duration owed_sleep_;
+    Random random_{1};
+  };
+
+ private:
+  record::NodeRecorder* const recorder_;
+  record::WorkerMeter* const meter_;
+  const double slowdown_;
+  uint64_t last_step_ = 0;
+};
+
+}  // namespace hemiola::runtime

@@ -1,0 +1,67 @@
+// Keeps record.json in the run's folder up to date, and writes report.html when the run ends.
+//
+// The leader, the node that coordinates the job, does this with what it has collected from all
+// nodes (record/state_machine.h). While the job runs, a background thread replaces record.json
+// about once a second, so that a run can be watched and a killed one leaves its record. A run never
+// fails because these files cannot be written.
+//
+// A leader that was considered failed may only have been suspended. The file therefore names the
+// version of the set of nodes, and nobody replaces a file that a later leader has written.
+#pragma once
+
+#include <atomic>
+#include <functional>
+#include <mutex>
+#include <optional>
+#include <string>
+
+#include "hemiola/events.h"
+#include "hemiola/record/node_recorder.h"
+#include "hemiola/report/summary.h"
+#include "hemiola/runtime/declarations.h"
+#include "hemiola/runtime/node_setup.h"
+#include "hemiola/storage/background.h"
+
+namespace hemiola::runtime {
+
+// Thread-safe.
+class RecordFiles {
+ public:
+  // Adds what the folder has about the same run to `recorder`, which must outlive this, as must
+  // `setup`. `unix_time` is now, in seconds since 1970; 0 in a simulation.
+  RecordFiles(const NodeSetup& setup, const Flags& flags, const Declarations& declared,
+              record::NodeRecorder& recorder, double unix_time);
+
+  void set_generation(Generation generation) { generation_ = generation.value; }
+  // Starts to write the record if it is due. It does not block.
+  void write_soon();
+  // These write both files, emit ReportWritten, and end the writing.
+  void write_result(const Summary& summary);
+  void write_failure(const std::string& reason);
+  // Ends the writing. Afterwards this no longer uses the recorder's clock.
+  void close();
+
+ private:
+  // Returns the record, unless a later leader has taken over. Throws Error. REQUIRES: mutex_ is
+  // held.
+  std::optional<record::RunRecord> write_record();
+  void write_last(const std::function<void(record::RunFacts&)>& describe_end);
+  // A number that changes whenever record.json is replaced.
+  uint64_t version_of_file() const;
+
+  EventStream& events_;
+  record::NodeRecorder& recorder_;
+  const std::string folder_;
+  std::atomic<uint32_t> generation_ = 0;
+  const Instant created_at_;
+  std::atomic<int64_t> next_write_ns_;
+
+  std::mutex mutex_;  // guards the files, and the following
+  record::RunFacts facts_;
+  uint64_t known_version_ = 0;  // of record.json, when this node last read or wrote it
+  bool has_ended_ = false;
+
+  Background background_{1, 0};  // last, so that its work ends first
+};
+
+}  // namespace hemiola::runtime

@@ -1,0 +1,57 @@
+// Says in plain words what has limited a run, on the evidence of its record (record.h).
+//
+// Each possible cause is examined separately, and counts only if its effect is large enough to
+// matter. The findings are then ordered by the share of the workers' time that they cost, with a
+// preference for those that name a node, a link or a row. The first one is the opening sentence of
+// the run's report, and is also printed when the run ends.
+//
+//   const record::Diagnosis diagnosis = record::diagnose(record::read_record("runs/train/3"));
+//   if (diagnosis.findings[0].cause == record::Bottleneck::slow_node)
+//   replace(diagnosis.findings[0].node);
+//
+// docs/guides/reports.md lists the thresholds.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "hemiola/record/record.h"
+
+namespace hemiola::record {
+
+enum class Bottleneck : uint8_t {
+  none,         // the workers have mostly computed, or the run was too short to tell
+  slow_node,    // it takes much longer for the same work than the others
+  stalls,       // one node, or several, have repeatedly stopped for a while
+  slow_link,    // too little bandwidth, or too much latency
+  hot_row,      // workers were blocked mostly for one row of a parameter table
+  small_steps,  // a step has too little work for what its synchronisation costs
+  uneven_work,  // workers wait for each other, although none is slower
+  evaluation,   // this and the next two have simply taken much of the time
+  saving,
+  node_changes,
+};
+inline constexpr std::array<std::string_view, 10> kBottleneckNames = {
+    "none",        "slow_node",   "stalls",     "slow_link", "hot_row",
+    "small_steps", "uneven_work", "evaluation", "saving",    "node_changes"};
+
+struct Finding {
+  Bottleneck cause = Bottleneck::none;
+  std::optional<uint32_t> node = {};  // if a single one is to blame
+  double cost = 0;                    // an estimate, as a share of all workers' time
+  // For people; each is one or more complete sentences, except that `sentence` is exactly one.
+  std::string sentence = {};
+  std::vector<std::string> evidence = {};
+  std::string advice = {};  // what to try; may be empty
+};
+
+struct Diagnosis {
+  std::vector<Finding> findings;       // never empty; the most important comes first
+  std::vector<std::string> incidents;  // a sentence for each node that has failed, left or joined
+};
+
+Diagnosis diagnose(const RunRecord& record);
+Json to_json(const Diagnosis& diagnosis);
+
+}  // namespace hemiola::record

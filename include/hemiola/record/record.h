@@ -1,0 +1,248 @@
+// The record of a run: how every worker has spent its time, and what went over every link.
+//
+// The totals in summary.json cannot say who waited for whom, or when. So each process of a job
+// divides the run into intervals of equal length, and notes for each interval what its workers
+// (training threads) did. When there would be more than kMaxIntervals, neighbouring intervals are
+// joined, so the size of a record does not depend on the length of the run. The leader, the process
+// that coordinates the job, collects these parts and keeps them in the run's folder as record.json.
+//
+//   const record::RunRecord run = record::read_record("runs/train/3");
+//   for (const record::ProcessRecord& process : run.processes) {
+//     print(process.node, process.total()[record::Activity::waiting]);
+//   }
+//
+// All times are seconds since training first began; a resumed run continues the same time axis.
+// docs/reference/record.md describes the file, and diagnosis.h draws conclusions from it.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "hemiola/core/text/json.h"
+
+namespace hemiola::record {
+
+inline constexpr std::string_view kRecordFile = "record.json";
+// Every such file begins with this, which tells it from a user's own file of the same name.
+inline constexpr std::string_view kRecordOpening = "{\"hemiola_record\":";
+
+// The limits that bound the size of a record.
+inline constexpr size_t kMaxIntervals = 256;
+inline constexpr size_t kMaxProcessesPerNode = 8;  // older ones are combined
+inline constexpr size_t kMaxMetrics = 64;          // names, in each process
+inline constexpr size_t kMaxIncidents = 512;       // in each process; the latest are kept
+
+// At any time a worker does exactly one of these.
+enum class Activity : uint8_t {
+  computing,
+  evaluating,
+  communicating,  // blocked while messages were prepared, under way or processed
+  waiting,        // blocked because another worker had not yet done what this one needed
+  stalled,        // its process was suspended, or a step took far longer than usual
+  saving,         // a checkpoint or the model
+  paused,         // the set of nodes was changing
+};
+inline constexpr std::array<std::string_view, 7> kActivityNames = {
+    "computing", "evaluating", "communicating", "waiting", "stalled", "saving", "paused"};
+
+// What one worker did in a span of time, or the sum over several workers or spans.
+struct WorkerUsage {
+  std::array<double, kActivityNames.size()> seconds{};  // by Activity
+  double examples = 0;
+  double steps = 0;  // a micro-batch counts as one
+  // By node: the part of the time spent `waiting` that it caused. An Interval keeps only the
+  // largest parts; the complete sums are in ProcessRecord::peers.
+  std::map<uint32_t, double> waited_for;
+
+  double& operator[](Activity activity) { return seconds[static_cast<size_t>(activity)]; }
+  double operator[](Activity activity) const { return seconds[static_cast<size_t>(activity)]; }
+  double total_seconds() const;
+  // Adds `other`, multiplied by `factor`.
+  void add(const WorkerUsage& other, double factor = 1);
+};
+
+// What a whole process did in a span of time.
+struct ProcessUsage {
+  double bytes_sent = 0;
+  double messages_sent = 0;
+  double cpu_seconds = 0;  // of all threads; 0 in simulations
+  // Reads of the rows of parameter tables, by where the row was found.
+  double rows_local = 0;    // this node stores it
+  double rows_cached = 0;   // a copy was fresh enough
+  double rows_fetched = 0;  // the worker had to wait for it
+  // Their quotient is the mean age of the parameters that were used, in steps.
+  double staleness_sum = 0;
+  double staleness_count = 0;
+
+  void add(const ProcessUsage& other, double factor = 1);
+};
+
+// The mean of the values that a metric had in one interval, and the mean of their times.
+struct MetricPoint {
+  double time = 0;
+  double value = 0;
+  double count = 0;  // of the values
+
+  void add(const MetricPoint& other);
+};
+
+struct Interval {
+  std::vector<WorkerUsage> workers;
+  ProcessUsage process;
+  double memory_bytes = 0;                     // the largest resident size that was seen
+  std::map<std::string, MetricPoint> metrics;  // only the leader has any
+
+  void add(const Interval& other);
+};
+
+// What a process has noted about another node. That may be its own node, if it has several workers.
+struct Peer {
+  double waited_seconds = 0;  // for that node, summed over this process's workers
+  double bytes_received = 0;
+  double messages_received = 0;
+  double latency = 0;  // the shortest time that a message has taken
+  // The time during which large messages were under way, without the latency, and their size. The
+  // quotient is the rate that the link delivers.
+  double transfer_seconds = 0;
+  double transfer_bytes = 0;
+
+  void add(const Peer& other);
+};
+
+// How long the computing took in the steps of a process, without stalls and calls of the engine.
+struct StepTimes {
+  double examples = 0;
+  double seconds = 0;
+  // The seconds per example of up to 64 steps that are spread evenly over the run, stalls included.
+  std::vector<double> samples;
+  // Only for loops over micro-batches, as in PyTorch: the number of whole steps, and the computing
+  // between the last micro-batch of one and the first of the next, which is mostly the optimizer.
+  double optimizer_steps = 0;
+  double optimizer_seconds = 0;
+  double micro_batches_per_step = 0;  // in the whole job; the largest number
+  double stalls = 0;                  // their number
+  double longest_stall = 0;
+
+  // Keeps its own samples if it has any.
+  void add(const StepTimes& other);
+};
+
+// A row of a parameter table for which workers were often blocked.
+struct HotRow {
+  std::string table;
+  uint64_t key = 0;
+  double seconds = 0;  // an estimate that tends to be too low
+};
+
+// Something that happened to the job at one moment.
+struct Incident {
+  enum class Kind : uint8_t { failed, left, joined, checkpoint };
+  Kind kind{};
+  double time = 0;
+  uint32_t node = 0;         // that failed, left or joined
+  double pause_seconds = 0;  // of the training, for that change of the set of nodes
+};
+inline constexpr std::array<std::string_view, 4> kIncidentNames = {"failed", "left", "joined",
+                                                                   "checkpoint"};
+
+// One process of a node. A node that fails and is replaced has several.
+struct ProcessRecord {
+  uint32_t node = 0;
+  std::string host;
+  uint32_t cores = 0;         // that the process may use; 0 in simulations
+  bool uses_network = false;  // false if its links are Unix sockets, or if it has none
+  uint32_t workers = 1;
+  double began = 0;
+  double ended = 0;  // the time up to which this record goes
+  // If this record combines several processes of the node: their number, and when the last began.
+  uint32_t processes = 1;
+  double last_began = 0;
+
+  // intervals[i] begins at (first_interval + i) * interval_seconds, which is a power of two.
+  double interval_seconds = 0;
+  uint32_t first_interval = 0;
+  std::vector<Interval> intervals;
+
+  std::map<uint32_t, Peer> peers;  // by node
+  // As in Peer, but for all links together: a time in which several were busy counts once.
+  double transfer_seconds = 0;
+  double transfer_bytes = 0;
+  StepTimes step_times;
+  std::vector<HotRow> hot_rows;
+  double fetch_seconds = 0;         // blocked for any rows
+  std::vector<Incident> incidents;  // that it has seen as the leader
+
+  // The sums over all intervals, and over all workers.
+  WorkerUsage total() const;
+  ProcessUsage process_total() const;
+  // The interval with this number on the time axis. It is added if it is not there yet.
+  Interval& interval(uint32_t number);
+  // Joins neighbouring intervals until they are at least `seconds` long.
+  void coarsen(double seconds);
+};
+
+// The length of the intervals in a record that goes up to `time`.
+double interval_seconds_at(double time);
+
+struct TableFacts {
+  std::string name;
+  uint64_t rows = 0;  // 0 for a sparse table, which creates rows as they are used
+  uint32_t dim = 0;
+};
+
+// What is known about the run as a whole.
+struct RunFacts {
+  enum class State : uint8_t { running, finished, stopped, failed };
+
+  std::string id;  // random; a resumed run keeps it
+  std::string job;
+  std::string model;  // the kind of a built-in model; empty for a user's program
+  std::string scheme;
+  bool simulated = false;
+  double started_at = 0;    // time 0 in seconds since 1970; 0 in simulations
+  uint32_t generation = 0;  // the version of the set of nodes, which grows with each change
+  uint32_t nodes = 1;       // at the start
+  // A run that was killed stays `running`; is_alive() in storage/run_folder.h tells the two apart.
+  State state = State::running;
+  std::string failure;  // why it has failed
+  uint32_t epochs = 0;  // complete ones
+  uint64_t rows_lost = 0;
+  std::map<std::string, double> final_metrics;  // including "loss"
+
+  // The model. With `micro_batches` the program keeps it and takes exact or local steps
+  // (exact_steps.h). `dense_values` counts the floats that are summed or averaged as a whole.
+  bool micro_batches = false;
+  uint64_t dense_values = 0;
+  std::vector<TableFacts> tables;  // on the parameter server
+
+  std::map<std::string, std::string> settings;  // all of them, as text
+  std::vector<std::string> written_settings;    // the keys of those that the user has set
+};
+inline constexpr std::array<std::string_view, 4> kStateNames = {"running", "finished", "stopped",
+                                                                "failed"};
+
+struct RunRecord {
+  RunFacts facts;
+  std::vector<ProcessRecord> processes;  // ordered by node, and then by time
+
+  double seconds() const;  // the time up to which it goes
+  // Those of all processes, in order of time.
+  std::vector<Incident> incidents() const;
+  // Adds a process, or replaces an older record of it. Adding the same one again changes nothing.
+  void merge(ProcessRecord process);
+};
+
+// The content of record.json, in which all processes have intervals of the same length.
+Json to_json(RunRecord record);
+// Both throw Error, which names `place` or the file, if there is no valid record. They are safe for
+// untrusted input.
+RunRecord parse_record(std::string_view text, const std::string& place);
+RunRecord read_record(const std::string& run_folder);
+bool has_record(const std::string& run_folder);
+
+}  // namespace hemiola::record
