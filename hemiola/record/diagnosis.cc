@@ -457,6 +457,14 @@ std::string Examination::advice_against_traffic() const {
          "staleness, as with the scheme async.";
 }
 
+std::string cost_of_failures(const RunFacts& facts) {
+  const bool is_known =
+      facts.state == RunFacts::State::finished || facts.state == RunFacts::State::stopped;
+  if (!is_known || facts.rows_lost > 0) return "";
+  return facts.replicas_lost > 0 ? ", and the steps since its last exchange were lost"
+                                 : ", and nothing was lost";
+}
+
 // A node that fails and comes back gets one sentence for both.
 std::vector<std::string> incident_sentences(const RunRecord& record) {
   std::vector<Incident> incidents = record.incidents();
@@ -475,7 +483,9 @@ std::vector<std::string> incident_sentences(const RunRecord& record) {
       if (next->time != incident.time) pause += next->pause_seconds;
       incidents.erase(next);
     }
-    sentences.push_back(fmt::format("{}; training paused for {}.", text, human_seconds(pause)));
+    const bool has_failed = incident.kind == Incident::Kind::failed;
+    sentences.push_back(fmt::format("{}; training paused for {}{}.", text, human_seconds(pause),
+                                    has_failed ? cost_of_failures(record.facts) : ""));
   }
   if (record.facts.rows_lost > 0) {
     sentences.push_back(fmt::format("{} rows of the model have lost updates.",

@@ -70,6 +70,11 @@ std::vector<ProcessRecord> NodeRecorder::processes() {
   return std::move(all.processes);
 }
 
+ProcessRecord NodeRecorder::own_process() {
+  const std::lock_guard lock(mutex_);
+  return own_.process();
+}
+
 std::vector<ProcessRecord> NodeRecorder::other_processes() {
   const std::lock_guard lock(mutex_);
   return others_.processes;

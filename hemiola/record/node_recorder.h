@@ -53,6 +53,7 @@ class NodeRecorder {
   void merge_update(ProcessRecord update);
   // The processes that this node knows, with its own as of the last measure().
   std::vector<ProcessRecord> processes();
+  ProcessRecord own_process();
   std::vector<ProcessRecord> other_processes();
 
   // The event loop.

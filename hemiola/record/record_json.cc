@@ -153,6 +153,7 @@ Json facts_json(const RunFacts& facts) {
       {"failure", facts.failure},
       {"epochs", facts.epochs},
       {"rows_lost", facts.rows_lost},
+      {"replicas_lost", facts.replicas_lost},
       {"final_metrics", Json::Object(facts.final_metrics.begin(), facts.final_metrics.end())},
       {"micro_batches", facts.micro_batches},
       {"dense_values", facts.dense_values},
@@ -328,6 +329,7 @@ RunFacts facts_in(const Fields& fields) {
                  .failure = fields.text("failure"),
                  .epochs = fields.whole("epochs"),
                  .rows_lost = fields.large_whole("rows_lost"),
+                 .replicas_lost = fields.whole("replicas_lost"),
                  .micro_batches = fields.flag("micro_batches"),
                  .dense_values = fields.large_whole("dense_values")};
   for (const auto& [name, value] : fields.entries("final_metrics")) {

@@ -42,8 +42,8 @@ void MeteredWorker::Port::start_measuring(std::function<record::ProcessUsage()> 
 // A worker that posts a call may run the node's event loop for a while.
 void MeteredWorker::Port::post(Call& call) {
   if (!is_measuring_) return real_.post(call);
-  if (is_collective(call)) worker_.meter_->forget_step();
   worker_.meter_->begin_call(worker_.recorder_->now());
+  if (is_collective(call)) worker_.meter_->forget_step();
   real_.post(call);
   worker_.meter_->end_call(worker_.recorder_->now(), std::nullopt);
 }

@@ -150,6 +150,7 @@ void RecordFiles::write_result(const Summary& summary) {
     facts.state = summary.totals.ended_early ? State::stopped : State::finished;
     facts.epochs = static_cast<uint32_t>(summary.epochs.size());
     facts.rows_lost = summary.totals.history.rows.lost();
+    facts.replicas_lost = summary.replicas_lost();
     if (summary.final_loss() != 0) facts.final_metrics["loss"] = summary.final_loss();
     for (const Metric& metric : summary.final_metrics())
       facts.final_metrics[metric.name] = metric.value;

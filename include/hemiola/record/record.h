@@ -211,7 +211,10 @@ struct RunFacts {
   State state = State::running;
   std::string failure;  // why it has failed
   uint32_t epochs = 0;  // complete ones
+  // Known when the run has ended: the rows of tables that have lost updates, and the workers' own
+  // copies of the model that failed before their latest steps were averaged.
   uint64_t rows_lost = 0;
+  uint32_t replicas_lost = 0;
   std::map<std::string, double> final_metrics;  // including "loss"
 
   // The model. With `micro_batches` the program keeps it and takes exact or local steps

@@ -1,0 +1,46 @@
+// The wording of a diagnosis. tests/runs/verdicts_test.cc plants each cause in a whole job.
+#include "hemiola/record/diagnosis.h"
+
+#include <gtest/gtest.h>
+
+#include "hemiola/record/record_for_test.h"
+
+namespace hemiola::record {
+namespace {
+
+RunRecord three_equal_nodes() {
+  RunRecord run;
+  for (uint32_t node = 0; node < 3; ++node) run.merge(computing_process(node, 0, 100));
+  return run;
+}
+
+TEST(Diagnosis, Names_a_slow_node_and_its_host) {
+  RunRecord run = three_equal_nodes();
+  EXPECT_EQ(diagnose(run).findings[0].sentence,
+            "No node or link held this run back: the workers computed for 100 % of their time.");
+  run.processes[2].host = "attic";
+  run.processes[2].step_times.seconds *= 3;
+  run.processes[0].peers[2].waited_seconds = 6;
+  EXPECT_EQ(diagnose(run).findings[0].sentence,
+            "Node 2 on `attic` was slow: it did 33 % of the work, and the others waited 3 % of "
+            "their time for it.");
+}
+
+TEST(Diagnosis, A_failure_and_the_return_share_a_sentence) {
+  RunRecord run = three_equal_nodes();
+  run.processes[0].incidents = {{Incident::Kind::failed, 3, 1, 0.1},
+                                {Incident::Kind::left, 4, 2, 0.05},
+                                {Incident::Kind::checkpoint, 4.5, 1},
+                                {Incident::Kind::joined, 5, 1, 0.1}};
+  EXPECT_EQ(diagnose(run).incidents,
+            (std::vector<std::string>{
+                "Node 1 failed after 3 s and rejoined after 5 s; training paused for 200 ms.",
+                "Node 2 left after 4 s; training paused for 50 ms."}));
+}
+
+TEST(Diagnosis, An_empty_record_accuses_nobody) {
+  EXPECT_EQ(diagnose({}).findings.at(0).cause, Bottleneck::none);
+}
+
+}  // namespace
+}  // namespace hemiola::record

@@ -1,0 +1,68 @@
+#include "hemiola/record/process_recorder.h"
+
+#include <gtest/gtest.h>
+
+#include <cmath>
+
+#include "hemiola/record/record_json.h"
+
+namespace hemiola::record {
+namespace {
+
+WorkerUsage usage_of(Activity activity, double seconds) {
+  WorkerUsage usage;
+  usage[activity] = seconds;
+  return usage;
+}
+
+TEST(ProcessRecorder, A_year_takes_no_more_room_than_a_minute) {
+  std::vector<size_t> sizes;
+  for (const double length : {60.0, 3e7}) {
+    ProcessRecorder recorder({});
+    recorder.begin(0);
+    constexpr int kMeasurements = 5000;
+    const double each = length / kMeasurements;
+    for (int i = 1; i <= kMeasurements; ++i) {
+      recorder.advance(i * each);
+      recorder.add({(i - 1) * each, i * each}, 0, usage_of(Activity::computing, each));
+      recorder.add_metric("loss", i * each, 1.0 / i);
+      recorder.add_metric("a new name " + std::to_string(i), i * each, 1);
+      recorder.add_incident(
+          {i == 1 ? Incident::Kind::failed : Incident::Kind::checkpoint, i * each});
+    }
+    const ProcessRecord& process = recorder.process();
+    EXPECT_NEAR(process.total()[Activity::computing], length, 1e-6 * length);
+    EXPECT_EQ(process.incidents[0].kind, Incident::Kind::failed);
+    sizes.push_back(compact_text(to_json(process)).size());
+  }
+  EXPECT_LT(sizes[1], 1.2 * static_cast<double>(sizes[0]));
+}
+
+TEST(ProcessRecorder, A_suspended_process_has_not_waited_for_anybody) {
+  ProcessRecorder recorder({});
+  recorder.begin(0);
+  recorder.advance(4);
+  recorder.add_suspension({1, 4});
+  WorkerUsage waiting = usage_of(Activity::waiting, 4);
+  waiting.waited_for[7] = 4;
+  recorder.add({0, 4}, 0, waiting);
+  WorkerUsage total = recorder.process().total();
+  EXPECT_NEAR(total[Activity::stalled], 3, 1e-9);
+  EXPECT_NEAR(total[Activity::waiting], 1, 1e-9);
+  EXPECT_NEAR(total.waited_for[7], 1, 1e-9);
+}
+
+TEST(ProcessRecorder, Changes_begin_at_the_earliest_interval_that_was_touched) {
+  ProcessRecorder recorder({});
+  recorder.begin(0);
+  recorder.advance(200);  // intervals of 1 s
+  recorder.take_changes();
+  recorder.add_metric("loss", 150.5, 1);
+  recorder.add_metric("loss", 3, NAN);
+  EXPECT_EQ(recorder.take_changes().first_interval, 150u);
+  recorder.advance(300);
+  EXPECT_EQ(recorder.take_changes().first_interval, 0u);
+}
+
+}  // namespace
+}  // namespace hemiola::record

@@ -1,0 +1,43 @@
+#include "hemiola/record/record.h"
+
+#include <gtest/gtest.h>
+
+#include "hemiola/record/record_for_test.h"
+
+namespace hemiola::record {
+namespace {
+
+TEST(Record, Joining_intervals_keeps_the_sums) {
+  ProcessRecord process = computing_process(0, 0.3, 1.7);
+  process.coarsen(0.5);
+  EXPECT_EQ(process.first_interval, 0u);
+  ASSERT_EQ(process.intervals.size(), 4u);
+  EXPECT_NEAR(process.intervals[0].workers[0][Activity::computing], 0.2, 1e-9);
+  EXPECT_NEAR(process.total().examples, 140, 1e-6);
+}
+
+TEST(Record, A_later_record_of_a_process_replaces_an_earlier_one_in_any_order) {
+  RunRecord run;
+  for (const double ended : {2.0, 5.0, 3.0, 5.0}) run.merge(computing_process(1, 0, ended));
+  ASSERT_EQ(run.processes.size(), 1u);
+  EXPECT_EQ(run.seconds(), 5);
+}
+
+TEST(Record, A_node_that_fails_again_and_again_takes_bounded_room_and_loses_nothing) {
+  RunRecord run;
+  for (int repetition = 0; repetition < 2; ++repetition) {
+    for (int i = 0; i < 500; ++i) run.merge(computing_process(3, 10 * i, 10 * i + 8));
+  }
+  ASSERT_EQ(run.processes.size(), kMaxProcessesPerNode);
+  double examples = 0, processes = 0;
+  for (const ProcessRecord& process : run.processes) {
+    EXPECT_LE(process.intervals.size(), kMaxIntervals);
+    examples += process.total().examples;
+    processes += process.processes;
+  }
+  EXPECT_NEAR(examples, 500 * 800, 1e-3);
+  EXPECT_EQ(processes, 500);
+}
+
+}  // namespace
+}  // namespace hemiola::record

@@ -1,0 +1,227 @@
+// Plants one cause after another in simulated jobs, and expects the report to name it first.
+#include <gtest/gtest.h>
+
+#include <filesystem>
+#include <fstream>
+
+#include "hemiola/io/untrusted.h"
+#include "hemiola/record/diagnosis.h"
+#include "hemiola/runtime/programs_for_test.h"
+
+namespace hemiola::runtime {
+namespace {
+
+using record::Activity;
+using record::Bottleneck;
+
+// A job of four nodes. An example takes 1 ms unless a test changes that.
+struct Job {
+  std::string scheme;
+  size_t examples_per_step = 10;  // in a micro-batch, if there are any
+  size_t values = 4096;           // of a dense model
+  double hot_share = 0;           // of the accesses to a table, which go to row 7
+  uint64_t own_rows = 20'000;     // to which the other accesses of a worker go
+  std::string placement = "static";
+  Faults faults = {};
+  Simulation simulation = {.ns_per_example = 1e6, .spread = 0.1};
+
+  bool has_table() const { return scheme == "bsp" || scheme == "ssp(3)" || scheme == "async"; }
+  void operator()(Run& run) const { has_table() ? train_table(run) : train_dense_model(run); }
+
+  void train_table(Run& run) const {
+    const Table table = run.table("users", {.rows = 100'000, .dim = 64});
+    Random random(static_cast<uint64_t>(run.id()));
+    for ([[maybe_unused]] const int epoch : run.epochs(2)) {
+      for ([[maybe_unused]] const Examples block :
+           run.blocks(300 * examples_per_step, examples_per_step)) {
+        std::vector<int64_t> keys(16);
+        for (int64_t& key : keys)
+          key = random.chance(hot_share)
+                    ? 7
+                    : static_cast<int64_t>(20'000 * run.id() + 10 + random.below(own_rows));
+        table.pull(keys);
+        table.push(keys, std::vector<float>(keys.size() * 64, 1e-3f));
+      }
+      run.log({{"loss", 1.0 / (epoch + 1)}});
+    }
+  }
+
+  void train_dense_model(Run& run) const {
+    std::vector<float> model(values), gradient(values, 1e-3f);
+    ExactSteps exact = run.exact_steps(
+        {.tensors = {{"weights", values}},
+         .save = [&] { return std::vector{std::as_bytes(std::span(model))}; },
+         .load = [&](auto bytes) { std::memcpy(model.data(), bytes.data(), bytes.size()); },
+         .averaged = {model}});
+    for ([[maybe_unused]] const uint64_t step : exact.steps(60)) {
+      for ([[maybe_unused]] const uint32_t index : exact.micro_batches(16)) {
+        exact.contribute({{gradient}, examples_per_step});
+      }
+      model[0] += 1;
+    }
+    run.finish();
+  }
+};
+
+struct Outcome {
+  record::RunRecord record;
+  record::Finding first;
+};
+
+Config config_of(const Job& job, const test::TempFolder& folder) {
+  return {.nodes = 4,
+          .scheme = job.scheme == "exact" ? "" : job.scheme,
+          .settings = job.has_table() ? std::vector{"sync.placement=" + job.placement}
+                                      : std::vector<std::string>(),
+          .folder = folder.path("run"),
+          .saves_model = false,
+          .output = {.quiet = true, .log = nullptr},
+          .faults = job.faults,
+          .simulation = job.simulation};
+}
+
+Outcome outcome_of(const Job& job) {
+  const test::TempFolder folder;
+  Config config = config_of(job, folder);
+  std::vector<ReportWritten> reports;
+  collect(config, reports);
+  simulate(config, job);
+  const record::RunRecord record = record::read_record(config.folder);
+  const record::Finding first = record::diagnose(record).findings[0];
+  EXPECT_EQ(reports.at(0).cause, record::kBottleneckNames[static_cast<size_t>(first.cause)]);
+  EXPECT_EQ(reports.at(0).node, first.node);
+  return {record, first};
+}
+
+void expect_verdict(const Job& job, Bottleneck cause, std::optional<uint32_t> node = {}) {
+  const record::Finding first = outcome_of(job).first;
+  EXPECT_EQ(first.cause, cause) << job.scheme << ": " << first.sentence;
+  EXPECT_EQ(first.node, node) << job.scheme << ": " << first.sentence;
+}
+
+const std::vector<std::string> kSchemes = {"exact",          "diloco", "gossip", "groups",
+                                           "backup_workers", "ssp(3)", "bsp",    "async"};
+
+TEST(Verdict, A_healthy_run_gets_no_accusation_and_its_times_add_up) {
+  for (const std::string& scheme : kSchemes) {
+    const Outcome outcome = outcome_of({scheme});
+    EXPECT_EQ(outcome.first.cause, Bottleneck::none) << scheme << ": " << outcome.first.sentence;
+    EXPECT_EQ(outcome.record.facts.state, record::RunFacts::State::finished);
+    ASSERT_EQ(outcome.record.processes.size(), 4u);
+    for (const record::ProcessRecord& process : outcome.record.processes) {
+      const record::WorkerUsage total = process.total();
+      const double seconds = outcome.record.seconds();
+      EXPECT_NEAR(total.total_seconds(), seconds, 0.01 * seconds) << scheme;
+      EXPECT_NEAR(total[Activity::computing], 1e-3 * total.examples, 0.02 * seconds) << scheme;
+    }
+  }
+}
+
+TEST(Verdict, Names_a_slow_node) {
+  for (const std::string& scheme : kSchemes) {
+    Job job{scheme};
+    job.simulation.speeds = {1, 1, 0.3};
+    expect_verdict(job, Bottleneck::slow_node, 2);
+  }
+}
+
+TEST(Verdict, Names_a_stalling_node) {
+  for (const std::string& scheme : kSchemes) {
+    const Faults stalls{.stall_chance = 0.05, .stall_seconds = 0.2, .stalling_node = 1};
+    expect_verdict({.scheme = scheme, .faults = stalls}, Bottleneck::stalls, 1);
+  }
+}
+
+TEST(Verdict, Names_no_node_if_all_stall) {
+  expect_verdict({.scheme = "bsp", .faults = {.stall_chance = 0.1, .stall_seconds = 0.2}},
+                 Bottleneck::stalls);
+}
+
+TEST(Verdict, Names_thin_links_and_long_ones) {
+  for (const std::string scheme : {"exact", "backup_workers", "ssp(3)", "bsp"}) {
+    Job thin{scheme}, distant{scheme};
+    thin.simulation.bytes_per_second = 2e5;
+    expect_verdict(thin, Bottleneck::slow_link);
+    distant.simulation.latency = 0.03;
+    expect_verdict(distant, Bottleneck::slow_link);
+  }
+}
+
+TEST(Verdict, Names_too_little_work_in_a_step) {
+  for (const std::string scheme : {"exact", "ssp(3)", "bsp"}) {
+    Job job{scheme};
+    job.simulation.ns_per_example = 1000;
+    expect_verdict(job, Bottleneck::small_steps);
+  }
+}
+
+TEST(Verdict, Names_a_hot_row_unless_the_cache_hides_it) {
+  const auto first_sentence = [](Job job) {
+    job.simulation.ns_per_example = 2000;
+    return outcome_of(job).first.sentence;
+  };
+  const std::string named = "Row 7 of the table `users` was hot";
+  EXPECT_EQ(first_sentence({.scheme = "bsp", .hot_share = 0.9}).find(named), 0u);
+  EXPECT_EQ(first_sentence({.scheme = "ssp(3)", .hot_share = 1}).find(named), 0u);
+  // Each worker has its own rows, which move to it, but all pull the hot row back and forth.
+  const Job moving{.scheme = "async", .hot_share = 0.2, .own_rows = 20, .placement = "relocate"};
+  EXPECT_EQ(first_sentence(moving).find(named), 0u) << first_sentence(moving);
+  // Here a copy of the hot row is good for three steps, and the workers wait for the other rows.
+  EXPECT_EQ(first_sentence({.scheme = "ssp(3)", .hot_share = 0.9}).find(named), std::string::npos);
+}
+
+// The leader passes on every message of a barrier, and must not be blamed for that.
+TEST(Record, Workers_wait_for_the_slow_node_and_for_no_other) {
+  for (const std::string scheme : {"bsp", "ssp(3)", "exact", "local(1)"}) {
+    Job job{scheme};
+    job.simulation.speeds = {1, 1, 1, 0.25};
+    job.simulation.spread = 0;
+    const record::RunRecord record = outcome_of(job).record;
+    for (size_t node = 0; node < 3; ++node) {
+      record::WorkerUsage total = record.processes[node].total();
+      const double blocked = total[Activity::waiting] + total[Activity::communicating];
+      if (blocked < 0.3 * total.total_seconds()) continue;  // it has taken over the work
+      EXPECT_GT(total.waited_for[3], 0.85 * blocked) << scheme << ", node " << node;
+    }
+  }
+}
+
+TEST(Record, A_failed_run_leaves_a_report_and_a_resumed_one_continues_it) {
+  const test::TempFolder folder;
+  Job job{"ssp(3)"};
+  Config config = config_of(job, folder);
+  config.settings = {"checkpoint.every=1"};
+  config.simulation.checkpoints = true;
+  simulate(config, job);
+  const double first_length = record::read_record(config.folder).seconds();
+
+  config.resume = "";
+  const auto fails_later = [](hemiola::Run& run) {
+    run.table("users", {.rows = 100'000, .dim = 64});
+    for ([[maybe_unused]] const int epoch : run.epochs(3)) {
+      for (const Examples block : run.blocks(3000, 10)) {
+        if (run.now() > 0.3 && block.size() > 0) throw Error("no more");
+      }
+    }
+  };
+  std::filesystem::remove(config.folder + "/report.html");
+  EXPECT_THROW(simulate(config, fails_later), Error);
+  const record::RunRecord record = record::read_record(config.folder);
+  EXPECT_EQ(record.facts.state, record::RunFacts::State::failed);
+  ASSERT_EQ(record.processes.size(), 8u);
+  EXPECT_GE(record.processes[1].began, first_length - 1e-3);
+  EXPECT_TRUE(std::filesystem::exists(config.folder + "/report.html"));
+}
+
+TEST(Record, A_users_own_report_is_kept) {
+  const test::TempFolder folder;
+  const Job job{"async"};
+  const Config config = config_of(job, folder);
+  std::filesystem::create_directory(config.folder);
+  std::ofstream(config.folder + "/report.html") << "mine";
+  simulate(config, job);
+  EXPECT_EQ(read_regular_file(config.folder + "/report.html"), "mine");
+}
+
+}  // namespace
+}  // namespace hemiola::runtime
