@@ -10,6 +10,7 @@
 #include "hemiola/cluster/messages.h"
 #include "hemiola/core/check.h"
 #include "hemiola/core/finite.h"
+#include "hemiola/record/diagnosis.h"
 #include "hemiola/table/calls.h"
 #include "hemiola/table/frames.h"
 #include "hemiola/table/state_machine.h"
@@ -153,6 +154,18 @@ void table_sections(const Bytes& body) {
   }
 }
 
+// A record of a run comes from another node, or from a folder that anybody may have written.
+void run_record(const Bytes& body) {
+  const std::string text(reinterpret_cast<const char*>(body.span().data()), body.size());
+  try {
+    const record::RunRecord run = record::parse_record(
+        R"({"hemiola_record":1,"run":{"state":"running"},"processes":[)" + text + "]}", "fuzz");
+    record::diagnose(run);
+    record::to_json(run);
+  } catch (const Error&) {
+  }
+}
+
 void table_frame(const Bytes& body) { NodeUnderFire(kTableKinds[0]).receive_frame(body); }
 
 }  // namespace
@@ -176,6 +189,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
       round_trip_with_id<FileAnswer>,
       table_frame,
       table_sections,
+      run_record,
   };
   if (size == 0) return 0;
   const auto body = Bytes::copy_of(std::as_bytes(std::span(data, size)).subspan(1));
