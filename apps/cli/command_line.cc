@@ -136,6 +136,35 @@ void add_inspect(CLI::App& app, InspectOptions& options) {
   app.add_flag("--fast", options.fast, "skip verifying the checksums of the files");
 }
 
+void add_report_commands(CLI::App& app, ReportOptions& options) {
+  CLI::App* one = app.add_subcommand("report", "show what has happened in a run, as a web page");
+  one->add_option_function<std::string>(
+         "run", [&options](const std::string& run) { options.runs = {run}; },
+         "a run: NAME, NAME/7 or its folder")
+      ->required()
+      ->type_name("RUN");
+  CLI::Option* out =
+      one->add_option("--out", options.out, "the file to write (default: RUN/report.html)")
+          ->type_name("FILE");
+  CLI::Option* serve =
+      one->add_flag("--serve", options.serve, "serve a page that updates itself while the job runs")
+          ->excludes(out);
+  one->add_option("--port", options.port, "the port to listen on (default: a free one)")
+      ->needs(serve)
+      ->type_name("N");
+  one->add_option("--host", options.host, "the address to listen on (default: 127.0.0.1)")
+      ->needs(serve)
+      ->type_name("ADDR");
+
+  CLI::App* several = app.add_subcommand("compare", "compare several runs on one web page");
+  several->add_option("runs", options.runs, "two or more runs: NAME, NAME/7 or a folder")
+      ->required()
+      ->expected(2, -1)
+      ->type_name("RUN");
+  several->add_option("--out", options.out, "the file to write (default: comparison.html)")
+      ->type_name("FILE");
+}
+
 void add_time(CLI::App& app, Raw& raw) {
   app.add_option("--time", raw.time, "time budget of the search (default: 10m)")->type_name("TIME");
 }
@@ -330,19 +359,20 @@ void finish(Command& command, const Raw& raw) {
 
 std::optional<std::string> unknown_command(std::string_view word) {
   static constexpr std::string_view kCommands[] = {
-      "train", "run",    "tune",    "join",    "leave", "sim",  "calibrate",       "options",
-      "data",  "export", "predict", "inspect", "runs",  "node", "membership-store"};
+      "train",     "run",     "tune", "join",   "leave",           "sim",
+      "calibrate", "options", "data", "export", "predict",         "inspect",
+      "report",    "compare", "runs", "node",   "membership-store"};
   if (word.starts_with("-") ||
       std::find(std::begin(kCommands), std::end(kCommands), word) != std::end(kCommands)) {
     return std::nullopt;
   }
   std::string text = "hemiola: unknown command `" + std::string(word) + "`";
-  if (const auto near = nearest_name(word, std::span(kCommands).first(13))) {
+  if (const auto near = nearest_name(word, std::span(kCommands).first(15))) {
     return text + ": did you mean `" + *near + "`?\n";
   }
   return text +
          "; there are train, run, tune, join, leave, sim, calibrate, options, data, export, "
-         "predict, inspect and runs\n";
+         "predict, inspect, report, compare and runs\n";
 }
 
 CLI::App* add_run_command(CLI::App& app, Command& command, Raw& raw) {
@@ -437,6 +467,7 @@ Verb verb_named(std::string_view name) {
       {"calibrate", Verb::calibrate}, {"options", Verb::options},
       {"data", Verb::data},           {"export", Verb::export_model},
       {"predict", Verb::predict},     {"inspect", Verb::inspect},
+      {"report", Verb::report},       {"compare", Verb::compare},
       {"runs", Verb::runs},           {"membership-store", Verb::serve_membership}};
   for (const auto& [known, verb] : kVerbs) {
     if (known == name) return verb;
@@ -477,6 +508,7 @@ std::variant<Command, Stop> parse_command_line(int argc, const char* const* argv
   CLI::App* predicted = app.add_subcommand("predict", "make predictions with a run's model");
   CLI::App* inspected =
       app.add_subcommand("inspect", "verify and describe a run's checkpoints and model");
+  add_report_commands(app, command.reporting);
   CLI::App* listed = app.add_subcommand("runs", "list all runs, or delete some");
   CLI::App* node = app.add_subcommand("node", "")->group("");
   CLI::App* serve_membership = app.add_subcommand("membership-store", "")->group("");

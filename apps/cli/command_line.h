@@ -11,6 +11,7 @@
 #include "cli/export.h"
 #include "cli/inspect.h"
 #include "cli/predict.h"
+#include "cli/report.h"
 #include "cli/runs.h"
 #include "hemiola/config.h"
 #include "hemiola/launch.h"
@@ -37,6 +38,8 @@ enum class Verb : uint8_t {
   remote_wrapper,
   serve_membership,
   inspect,
+  report,
+  compare,
   runs
 };
 
@@ -72,6 +75,7 @@ struct Command {
   PredictOptions predicting;
   InspectOptions inspecting;
   RunsOptions listing;
+  ReportOptions reporting;
   std::string store_socket;  // for Verb::serve_membership: the path of the socket
 };
 

@@ -84,6 +84,12 @@ int carry_out(Command& command) {
     case Verb::runs:
       runs(command.listing, std::cout);
       return 0;
+    case Verb::report:
+      report(command.reporting, std::cout);
+      return 0;
+    case Verb::compare:
+      compare(command.reporting, std::cout);
+      return 0;
     case Verb::inspect:
       command.inspecting.folder = resolve_run(command.inspecting.folder, has_state);
       return inspect(command.inspecting, std::cout);

@@ -1,0 +1,169 @@
+#include "cli/report.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <ostream>
+
+#include "hemiola/core/text/human.h"
+#include "hemiola/error.h"
+#include "hemiola/io/publish.h"
+#include "hemiola/io/untrusted.h"
+#include "hemiola/net/http_server.h"
+#include "hemiola/record/diagnosis.h"
+#include "hemiola/record/page.h"
+#include "hemiola/storage/run_files.h"
+#include "hemiola/storage/run_folder.h"
+
+namespace hemiola {
+namespace {
+
+constexpr const char* kComparisonFile = "comparison.html";
+
+record::ReportedRun read_reported_run(const std::string& folder) {
+  // In this order, a run that ends meanwhile cannot appear to have been killed.
+  const bool was_alive = is_alive(folder);
+  return {folder, record::read_record(folder), was_alive};
+}
+
+// Replaces control characters, with which a stranger's record could command the terminal.
+std::string without_controls(std::string text) {
+  for (size_t i = 0; i < text.size(); ++i) {
+    const auto byte = static_cast<unsigned char>(text[i]);
+    const bool is_c1 = byte == 0xC2 && static_cast<unsigned char>(text[i + 1]) < 0xA0;
+    if (byte < 0x20 || byte == 0x7F || is_c1) text.replace(i, is_c1 ? 2 : 1, "?");
+  }
+  return text;
+}
+
+void write_page_to(const std::string& typed_path, const std::string& page) {
+  const std::string path = follow_links(typed_path);
+  refuse_special_file(path);
+  const std::string existing = read_regular_file(path);
+  if (!existing.empty() && !existing.starts_with(record::kPageOpening)) {
+    throw Error(typed_path + " is not from Hemiola, and is kept; name another file with --out");
+  }
+  Publisher file(path);
+  file.write(page.data(), page.size());
+  file.commit();
+}
+
+void print_verdict(const record::ReportedRun& run, std::ostream& out) {
+  const record::Diagnosis diagnosis = record::diagnose(run.record);
+  const record::Finding& first = diagnosis.findings[0];
+  out << fmt::format("{}: {} after {}\n", run.name, record::state_of(run),
+                     human_seconds(run.record.seconds()))
+      << without_controls(first.sentence) << "\n";
+  for (const std::string& line : first.evidence) out << "  " << without_controls(line) << "\n";
+  if (!first.advice.empty()) out << "  " << without_controls(first.advice) << "\n";
+  for (const std::string& line : diagnosis.incidents) out << without_controls(line) << "\n";
+}
+
+// The run that the server shows. It may not have begun yet.
+class WatchedRun {
+ public:
+  explicit WatchedRun(std::string name) : name_(std::move(name)) {}
+
+  // Empty until the run has a record. Throws Error if it has ended without one.
+  std::vector<record::ReportedRun> read() {
+    if (folder_.empty()) {
+      const std::string folder = resolve_run(name_, [](const std::string& candidate) {
+        return is_alive(candidate) || record::has_record(candidate);
+      });
+      const bool has_ended = has_run(folder) && !is_alive(folder);
+      if (!has_ended && !record::has_record(folder)) return {};
+      folder_ = folder;  // from now on, newer runs of the job do not replace it
+    }
+    return {read_reported_run(folder_)};
+  }
+
+ private:
+  std::string name_, folder_;
+};
+
+[[noreturn]] void serve_report(const ReportOptions& options, std::ostream& out) {
+  WatchedRun run(options.runs[0]);
+  const std::vector<record::ReportedRun> first = run.read();
+  const auto answer = [&](std::string_view path) -> net::HttpResponse {
+    if (path == "/") return {200, "text/html; charset=utf-8", record::live_page(run.read())};
+    if (path == "/" + std::string(record::kLiveDataFile)) {
+      return {200, "application/json", record::live_data(run.read())};
+    }
+    return {.status = 404};
+  };
+  net::HttpServer server({.host = options.host, .port = options.port}, answer);
+  if (first.empty()) out << options.runs[0] << " has no record yet; the page waits for one\n";
+  if (!server.is_loopback()) {
+    out << "everyone who can reach this address can read the report, including the settings\n";
+  }
+  out << "serving " << (first.empty() ? options.runs[0] : first[0].name) << " at " << server.url()
+      << " until you press Ctrl-C" << std::endl;
+  for (;;) server.serve_once();
+}
+
+std::vector<std::string> comparison_row(const record::ReportedRun& run) {
+  record::WorkerUsage usage;
+  double bytes = 0;
+  for (const record::ProcessRecord& process : run.record.processes) {
+    usage.add(process.total());
+    bytes += process.process_total().bytes_sent;
+  }
+  const record::RunFacts& facts = run.record.facts;
+  const double seconds = run.record.seconds();
+  const auto loss = facts.final_metrics.find("loss");
+  const record::Bottleneck cause = record::diagnose(run.record).findings[0].cause;
+  return {run.name,
+          std::string(record::state_of(run)),
+          without_controls(facts.scheme),
+          std::to_string(facts.nodes),
+          human_seconds(seconds),
+          seconds > 0 ? human_count(usage.examples / seconds) : "-",
+          human_bytes(static_cast<uint64_t>(std::min(bytes, 1e18))),
+          loss == facts.final_metrics.end() ? "-" : fmt::format("{:.4g}", loss->second),
+          std::string(record::kBottleneckNames[static_cast<size_t>(cause)])};
+}
+
+void print_comparison(const std::vector<record::ReportedRun>& runs, std::ostream& out) {
+  std::vector<std::vector<std::string>> rows = {
+      {"run", "state", "scheme", "nodes", "time", "examples/s", "sent", "loss", "bottleneck"}};
+  for (const record::ReportedRun& run : runs) rows.push_back(comparison_row(run));
+  std::vector<size_t> widths(rows[0].size());
+  for (const auto& row : rows) {
+    for (size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], row[i].size());
+  }
+  for (const auto& row : rows) {
+    for (size_t i = 0; i + 1 < row.size(); ++i) out << fmt::format("{:{}}  ", row[i], widths[i]);
+    out << row.back() << "\n";
+  }
+}
+
+}  // namespace
+
+void report(const ReportOptions& options, std::ostream& out) {
+  if (options.serve) serve_report(options, out);
+  const std::string folder = resolve_run(options.runs[0], record::has_record);
+  const std::vector<record::ReportedRun> runs = {read_reported_run(folder)};
+  std::string path = options.out;
+  if (path.empty()) {
+    path = (std::filesystem::path(folder) / record::kReportFile).string();
+    write_file_of_run(folder, record::kReportFile, record::report_page(runs));
+  } else {
+    write_page_to(path, record::report_page(runs));
+  }
+  print_verdict(runs[0], out);
+  out << "report: " << path << "\n";
+}
+
+void compare(const ReportOptions& options, std::ostream& out) {
+  std::vector<record::ReportedRun> runs;
+  for (const std::string& name : options.runs) {
+    runs.push_back(read_reported_run(resolve_run(name, record::has_record)));
+  }
+  const std::string path = options.out.empty() ? kComparisonFile : options.out;
+  write_page_to(path, record::report_page(runs));
+  print_comparison(runs, out);
+  out << "comparison: " << path << "\n";
+}
+
+}  // namespace hemiola
