@@ -4,6 +4,8 @@
 #   scripts/setup.sh          for the program and its demo: compiler, libraries, WordNet's files
 #   scripts/setup.sh --python also for `pip install .`: Python's headers, virtual environments
 #   scripts/setup.sh --tests  also for the tests: git, GoogleTest, pytest, etcd, Fashion-MNIST
+#   scripts/setup.sh --browser
+#                             also for the slow tests and the screenshots of reports: Chromium
 #   scripts/setup.sh --dev    also for `make format`, `make fuzz`, `make bench`: clang, ccache, the
 #                             benches' peers, and launchers that runs are tested under
 set -eu
@@ -14,15 +16,17 @@ packages="g++ cmake ninja-build libcli11-dev libtomlplusplus-dev libssl-dev
 python="python3-dev python3-venv"
 tests="git libgtest-dev python3-pytest python3-yaml dataset-fashion-mnist etcd-server iproute2
   nftables zstd $python"
+browser="chromium chromium-driver python3-selenium fonts-inter"
 dev="make ccache clang-14 libclang-rt-14-dev clang-format-14 liblinear-tools slurm-wlm openmpi-bin
   webp"
 case "${1:-}" in
   "") ;;
   --python) packages="$packages $python" ;;
   --tests) packages="$packages $tests" ;;
+  --browser) packages="$packages $tests $browser" ;;
   --dev) packages="$packages $tests $dev" ;;
   *)
-    echo "setup.sh: unknown argument '$1'; write --python, --tests or --dev" >&2
+    echo "setup.sh: unknown argument '$1'; write --python, --tests, --browser or --dev" >&2
     exit 2
     ;;
 esac

@@ -17,7 +17,8 @@ set(slow_tests
     placement_stress_test placement_sweep_test real_oracle_test resume_sim_test same_learning_test
     table_calls_test table_coding_test table_growth_test table_survival_test
     auto_nodes_test.py data_cache_test.py edges_test.py etcd_test.py library_test.py
-    network_partition_test.py reproduction_test.py ray torch_install ${torch_tests})
+    network_partition_test.py report_page_test.py reproduction_test.py ray torch_install
+    ${torch_tests})
 
 # The two lists below have the longest tests in the order in which they start, so that none of them
 # starts last. Simulations only compute. At most one runs per processor, and at a low priority, so
@@ -27,7 +28,7 @@ set(long_simulations swarm_test same_learning_test averages_test placement_sweep
 set(long_real_tests wheel torch_install ${torch_tests}
     survival_test.py library_test.py reproduction_test.py resume_test.py
     etcd_test.py network_partition_test.py edges_test.py command_line_test.py
-    auto_nodes_test.py placement_stress_test launching_test.py)
+    auto_nodes_test.py placement_stress_test launching_test.py report_page_test.py)
 
 function(hemiola_spanning_test name library)
   if(name IN_LIST long_simulations)

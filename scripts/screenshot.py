@@ -1,0 +1,66 @@
+#!/usr/bin/python3
+"""Makes a picture of a run's report, such as the one in the README.
+
+usage: scripts/screenshot.py RUN OUT.png [--dark] [--whole] [--width PIXELS]
+
+The picture ends below the timeline unless --whole is given. The report is made anew from the run's
+record, so it shows the page of the program as it is built now. `scripts/setup.sh --browser`
+installs Chromium, Selenium and the page's preferred font.
+"""
+
+import argparse
+import base64
+import pathlib
+import subprocess
+import sys
+import tempfile
+
+ROOT = pathlib.Path(__file__).resolve().parent.parent
+sys.path.insert(0, str(ROOT / "tests" / "support"))
+
+from browser import set_screen, start_browser
+
+# Hides everything below the timeline.
+SHORTEN = """
+    const last = document.getElementById("progress");
+    while (last.nextSibling) last.nextSibling.remove();"""
+
+
+def screenshot(page, options):
+    browser = start_browser()
+    try:
+        set_screen(browser, options.width, scale=2, dark=options.dark)
+        browser.get(page.as_uri())
+        if not options.whole:
+            browser.execute_script(SHORTEN)
+        height = browser.execute_script("return document.getElementById('page').offsetHeight")
+        clip = {"x": 0, "y": 0, "width": options.width, "height": height, "scale": 1}
+        picture = browser.execute_cdp_cmd("Page.captureScreenshot",
+                                          {"clip": clip, "captureBeyondViewport": True})
+        return base64.b64decode(picture["data"])
+    finally:
+        browser.quit()
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser.add_argument("run", help="NAME, NAME/7 or the folder of a run")
+    parser.add_argument("out", type=pathlib.Path, help="the PNG file to write")
+    parser.add_argument("--dark", action="store_true", help="use the dark theme")
+    parser.add_argument("--whole", action="store_true", help="show the whole page")
+    parser.add_argument("--width", type=int, default=1100, help="of the window (default: 1100)")
+    parser.add_argument("--program", default=ROOT / "build" / "hemiola", help="the hemiola to use")
+    options = parser.parse_args()
+    with tempfile.TemporaryDirectory() as folder:
+        page = pathlib.Path(folder) / "report.html"
+        made = subprocess.run([options.program, "report", options.run, "--out", page],
+                              stdout=subprocess.DEVNULL, check=False)
+        if made.returncode != 0:
+            return made.returncode
+        options.out.write_bytes(screenshot(page, options))
+    print(options.out)
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
