@@ -35,6 +35,8 @@ class JobEnded(SystemExit):
         message: the same as a sentence.
     """
 
+    code: int
+
     def __init__(self, reason: str, message: str):
         super().__init__(reason, message)
         self.code, self.reason, self.message = _core.exit_code(reason), reason, message

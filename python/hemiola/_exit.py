@@ -7,7 +7,7 @@ function is running any more, so we watch that attribute.
 """
 
 import atexit
-import concurrent.futures.thread  # noqa: F401; its exit handler must run after ours
+import concurrent.futures.thread  # noqa: F401 (its exit handler must run after ours)
 import contextlib
 import ctypes
 import functools

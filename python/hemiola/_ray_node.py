@@ -29,7 +29,7 @@ from ._ray_membership import generation_of, first_answer, frame_of, proposals_on
 from ._temp import own_folder
 
 CHUNK = 1 << 24  # bytes of a file that are transferred in one call
-BUILT_IN_NODE = [PROGRAM, "node"], ".", {}
+BUILT_IN_NODE: tuple[list[str], str, dict[str, str]] = [PROGRAM, "node"], ".", {}
 
 
 class PrivateFile(NamedTuple):

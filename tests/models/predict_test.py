@@ -9,7 +9,7 @@ import subprocess
 
 import pytest
 
-from model_files import (DATA, ITEMS, USERS, ask, export, in_folder, model_rows, rewrite_manifest,
+from model_files import (DATA, USERS, ask, export, in_folder, model_rows, rewrite_manifest,
                          train_small)
 
 

@@ -141,14 +141,14 @@ class Collectives:
         return self._exchange_packed({key: pack(value) for key, value in held.items()}, count)
 
     def _exchange_packed(self, held: dict[int, bytes | None], count: int) -> dict[int, Any]:
-        held, sizes = self._elect_holders(held, count)
+        elected, sizes = self._elect_holders(held, count)
         if sizes.sum() > MAX_EXCHANGED_BYTES:
             raise NotShareable(f"the nodes would have to exchange more than {MAX_EXCHANGED_BYTES} "
                                "bytes of logged values or metrics; log fewer of them")
         # A value is a word that says that it has arrived, followed by its bytes in 32-bit words.
         starts = np.concatenate([[0], np.cumsum(1 + (sizes + 3) // 4)])
         words = np.zeros(starts[-1], "<u4")
-        for key, data in held.items():
+        for key, data in elected.items():
             words[starts[key]] = 1
             words[starts[key] + 1:].view(np.uint8)[:len(data)] = np.frombuffer(data, np.uint8)
         words = self._sum(words).astype("<u4")

@@ -15,7 +15,8 @@ def pack(value: Any) -> bytes:
     """Returns the value as a safetensors file. Raises Error if it has a part of another class."""
     tensors: dict[str, torch.Tensor] = {}
     structure = json.dumps(encode(value, "value", tensors), separators=(",", ":"))
-    return b"".join(_safetensors.file_parts(tensors, {"structure": structure}))
+    parts = _safetensors.file_parts(tensors, {"structure": structure})
+    return b"".join(parts)  # type: ignore[arg-type]  # arrays are buffers
 
 
 def unpack(data: bytes) -> Any:

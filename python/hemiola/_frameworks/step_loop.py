@@ -10,13 +10,14 @@ beginning, and can set the framework's counters before the framework uses them.
 
 import warnings
 from collections.abc import Callable
-from typing import Any
+from typing import Any, cast
 
 import torch
 
 from .._core import Error
 from ..torch import Run, Step
 from ..torch._exact_loader import ExactStep
+from ..torch._exact_run import ExactRun
 from ..torch._loader import load_examples
 from ..torch._prefetch import Prefetcher
 from ..torch._refusals import check_dataset
@@ -50,6 +51,7 @@ class Batches:
         self.key = key
         self._loader = loader
         seed_generators(key)
+        part: Any
         for part in (loader, loader.batch_sampler, getattr(loader.batch_sampler, "sampler", None)):
             if hasattr(part, "set_epoch"):
                 part.set_epoch(epoch)
@@ -111,12 +113,12 @@ class StepLoop:
                       else f"some of the {run.workers} nodes will be idle")
             warnings.warn(f"a step has {accumulation} micro-batches, so {effect}; accumulate the "
                           "gradients of more, smaller batches", stacklevel=2)
-        self._run = run
+        self._run = cast(ExactRun, run)  # the adapters take no model with tables
         self._loader = loader
         self._batches_per_epoch = batches_per_epoch
         self._accumulation = accumulation
         self._seed = seed
-        self._steps = run._stepper.engine.steps(min(max_steps, _MAX_STEPS))
+        self._steps = self._run._stepper.engine.steps(cast(int, min(max_steps, _MAX_STEPS)))
         self._index: int | None = None  # of a step that has begun, but that take() has not returned
         self._epoch_number: int | None = None
         self._epoch: _Epoch | None = None
@@ -145,7 +147,8 @@ class StepLoop:
         self._index = None
         data = self._data_of(epoch)
         self._run._random_state.move_to(derive_key(data.key, "step", index))
-        return ExactStep(self._run._stepper, self._run._random_state, data, index)
+        return ExactStep(self._run._stepper, self._run._random_state,
+                         data, index)  # type: ignore[arg-type]
 
     def load(self, epoch: int, number: int) -> Any:
         """Returns a micro-batch by its number in the epoch."""

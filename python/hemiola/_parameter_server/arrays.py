@@ -18,7 +18,7 @@ INT64, UINT64, FLOAT32 = np.dtype(np.int64), np.dtype(np.uint64), np.dtype(np.fl
 
 def _contiguous(array: np.ndarray, dtype: np.dtype) -> np.ndarray:
     """The view has this very dtype object, by which the bindings recognise it."""
-    return np.require(array, dtype, "CA").view(dtype)
+    return np.require(array, dtype, ("C", "A")).view(dtype)
 
 
 def as_array(value: Any, what: str) -> np.ndarray:

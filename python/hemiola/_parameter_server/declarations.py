@@ -6,7 +6,7 @@ id in it, with the sum of that id's gradients. Other rows do not change, not eve
 
 import dataclasses
 import numbers
-from typing import Any
+from typing import Any, cast
 
 import numpy as np
 
@@ -16,7 +16,7 @@ LARGEST_FLOAT = float(np.finfo(np.float32).max)
 
 
 def finite_number(value: Any, what: str) -> float:
-    if not isinstance(value, numbers.Real) or not abs(value) <= LARGEST_FLOAT:
+    if not isinstance(value, numbers.Real) or not abs(cast(float, value)) <= LARGEST_FLOAT:
         raise Error(f"{what} must be a finite number, not {value!r}")
     return float(value)
 

@@ -108,7 +108,8 @@ def _source(name: str, given: Any) -> Source:
 
 def _write_header(file: BinaryIO, tensors: Mapping[str, tuple[str, list[int]]]) -> dict[str, int]:
     """Begins a safetensors file, and returns where each tensor starts in it."""
-    header, size = {}, 0
+    header: dict[str, dict[str, Any]] = {}
+    size = 0
     for name, (dtype, shape) in tensors.items():
         offsets = [size, size := size + ITEM_BYTES[dtype] * math.prod(shape)]
         header[name] = {"dtype": dtype, "shape": shape, "data_offsets": offsets}
@@ -134,7 +135,7 @@ def _write_shard(file: BinaryIO, source: Source) -> int:
 
     def write(tensor: str, row: int, array: np.ndarray) -> None:
         file.seek(starts[tensor] + row * array[0].nbytes)
-        file.write(array)
+        file.write(array.data)
 
     ends = np.cumsum(counts)
     next_rows = (ends - counts).tolist()
@@ -152,7 +153,7 @@ def _write_shard(file: BinaryIO, source: Source) -> int:
         write("partition_rows", 0, counts.astype(np.uint32))
         file.seek(starts["keys"])
         for count in counts:  # equal ids are in the same partition
-            ids = np.sort(np.frombuffer(file.read(8 * count), np.int64))
+            ids = np.sort(np.frombuffer(file.read(8 * int(count)), np.int64))
             for twice in ids[1:][ids[1:] == ids[:-1]]:
                 raise Error(f"the id {twice} occurs twice for `{source.name}`; keep one vector")
     return rows

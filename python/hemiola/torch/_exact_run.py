@@ -54,7 +54,7 @@ class ExactRun(Run):
                 check_every=check_every, state_file="state.safetensors",
                 precision=precision or ("float32" if replica else "fixed64"),
                 identity=f"{training_state.identity()}seed of the data = {self._seed}\n",
-                averaged=replica and replica.averaged_values())
+                averaged=replica.averaged_values() if replica else None)
         except BaseException as error:
             self._engine.close(error)
             raise
@@ -62,7 +62,7 @@ class ExactRun(Run):
         for number, thing in enumerate(objects):
             self.state(f"torch_state_{number}", SmallState(thing))
 
-    def save(self, path: str | os.PathLike) -> None:
+    def save(self, path: str | os.PathLike) -> None:  # type: ignore[override]
         """Writes the model's state_dict() to a file or an fsspec URL, atomically and only once.
 
         safetensors.torch.load_model() loads it. Tied weights are stored under their first name.

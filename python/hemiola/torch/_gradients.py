@@ -76,6 +76,7 @@ class Gradients:
             gradient = torch.from_numpy(mean).view(parameter.shape)
             if number in self._rows_tensor:
                 touched = result(self._rows_tensor[number])
+                assert touched is not None  # it is summed together with the gradient
                 rows = torch.from_numpy(np.flatnonzero(touched[:-1]))
                 if not touched[-1] and (len(rows) or parameter in self._always_sparse):
                     parameter.grad = torch.sparse_coo_tensor(

@@ -19,7 +19,7 @@ import torch
 T = TypeVar("T")
 
 
-def derive_key(*position: int | str | bytes) -> bytes:
+def derive_key(*position: int | str | bytes | range) -> bytes:
     """Returns the key for a position such as (seed, "compute", loop, step, micro-batch)."""
     return hashlib.blake2b(repr(position).encode(), digest_size=20).digest()
 

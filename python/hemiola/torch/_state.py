@@ -164,4 +164,5 @@ class SmallState:
         """Restores the object if it was small."""
         self._is_small = bool(state)
         if state:
-            self._thing.load_state_dict(decode(json.loads(state["json"]), {}.__getitem__))
+            no_tensors: dict[str, torch.Tensor] = {}
+            self._thing.load_state_dict(decode(json.loads(state["json"]), no_tensors.__getitem__))

@@ -22,6 +22,8 @@ class Totals(NamedTuple):
 class Tally:
     """What this node has computed since the last call of add_up()."""
 
+    _gradient_norm: Any
+
     def __init__(self, skips_non_finite_losses: bool) -> None:
         self._skips_non_finite_losses = skips_non_finite_losses
         self._clear()
@@ -53,5 +55,5 @@ class Tally:
     def _clear(self) -> None:
         self._weighted_loss = self._weight = self._operations = 0.0
         self._tokens = 0
-        self._gradient_norm: Any = None
+        self._gradient_norm = None
         self._has_trained_in_step = False

@@ -245,8 +245,8 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
 
     def _restore_progress(self, progress: list[Any]) -> None:
         state_fields, trainer_fields, callbacks = progress
-        vars(self.state).update(state_fields)
-        vars(self).update(trainer_fields)
+        self.state.__dict__.update(state_fields)
+        self.__dict__.update(trainer_fields)
         for callback, attributes in zip(self._stateful_callbacks(), callbacks, strict=True):
             vars(callback).update(attributes)
 

@@ -160,6 +160,7 @@ class JobTables:
 
     def _pulled_rows(self, name: str, ids: torch.Tensor) -> _PulledRows:
         """Pulls the rows, unless they were predicted."""
+        assert self._batch is not None
         flat, place = flat_ids(ids), self._batch.place_of(ids)
         if place:
             self._places[name, place] = None

@@ -17,8 +17,6 @@ from collections.abc import Generator, Iterator, Sequence
 from contextlib import closing
 from typing import Any, NamedTuple
 
-import torch
-
 from .._embeddings.tables import JobTables
 from .._gradients import MeanGradients
 from .._loader import Loader, LoaderOptions, Pass, Step

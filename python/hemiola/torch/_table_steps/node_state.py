@@ -32,7 +32,8 @@ class NodeState:
                  "state": [thing.state_dict() for thing in self._objects],
                  "buffers": self._buffers}
         structure = {name: encode(part, name, tensors) for name, part in parts.items()}
-        return b"".join(_safetensors.file_parts(tensors, {"structure": json.dumps(structure)}))
+        pieces = _safetensors.file_parts(tensors, {"structure": json.dumps(structure)})
+        return b"".join(pieces)  # type: ignore[arg-type]  # arrays are buffers
 
     @torch.no_grad()
     def load(self, file: bytes) -> None:
