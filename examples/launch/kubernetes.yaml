@@ -5,6 +5,7 @@
 #   kubectl patch job hemiola --type=merge -p '{"spec":{"completions":6,"parallelism":6}}'
 #   kubectl patch job hemiola --type=merge -p '{"spec":{"completions":3,"parallelism":3}}'
 #
+# The image: docker build -f examples/launch/Dockerfile --target hemiola -t hemiola .
 # The secret: kubectl create secret generic hemiola --from-literal=secret=$(openssl rand -hex 32)
 apiVersion: v1
 kind: Service

@@ -9,8 +9,9 @@
 #
 #   kubectl patch job train --type=merge -p '{"spec":{"completions":6,"parallelism":6}}'
 #
-# The image needs Python, PyTorch, hemiola and the script. If the script passes resume="auto" to
-# join(), the job also continues from its last checkpoint after all pods have failed.
+# The image needs Python, PyTorch, hemiola and the script; the Dockerfile beside this file builds
+# one. If the script passes resume="auto" to join(), the job also continues from its last checkpoint
+# after all pods have failed.
 apiVersion: v1
 kind: Service
 metadata:
