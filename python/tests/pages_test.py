@@ -17,6 +17,11 @@ OTHER_PAGES = [page for page in PAGES
                if page not in TORCH_PAGES and page.name != "ray.md"]  # ray_test.py runs that
 
 
+def run_commands(code):
+    path = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
+    subprocess.run(["sh", "-ec", code], check=True, env=os.environ | {"PATH": path})
+
+
 def run_page(page):
     events = ratings().set_axis(["user", "item", "rating"], axis=1)
     events.replace({"u1": "ann", "u2": "bob"}).to_csv("ratings.csv", index=False)
@@ -26,8 +31,7 @@ def run_page(page):
         if language == "python":
             exec(compile(code, page.name, "exec"), names)
         else:
-            path = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
-            subprocess.run(["sh", "-ec", code], check=True, env=os.environ | {"PATH": path})
+            run_commands(code)
 
 
 @pytest.mark.parametrize("page", OTHER_PAGES, ids=lambda page: page.stem)
