@@ -17,6 +17,7 @@ set(slow_tests
     placement_stress_test placement_sweep_test real_oracle_test resume_sim_test same_learning_test
     table_calls_test table_coding_test table_growth_test table_survival_test
     auto_nodes_test.py data_cache_test.py edges_test.py etcd_test.py library_test.py
+    documented_commands_test.py site_test.py
     network_partition_test.py reproduction_test.py ray torch_install ${torch_tests})
 
 # The two lists below have the longest tests in the order in which they start, so that none of them

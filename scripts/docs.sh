@@ -1,0 +1,29 @@
+#!/bin/sh
+# Builds the documentation site in build/site, and fails on any warning, such as a dead link.
+#
+#   scripts/docs.sh            builds the program first, because it lists the settings
+#   scripts/docs.sh --serve    shows the site at http://localhost:8000, and follows changes in docs/
+#
+# HEMIOLA_PROGRAM names a program that is built already, and HEMIOLA_BUILD another folder than
+# build/ for the site and its tools.
+set -eu
+cd "$(dirname "$0")/.."
+built="$(realpath -m "${HEMIOLA_BUILD:-build}")"
+case "${1:-}" in
+  "") set -- build --site-dir "$built/site" ;;
+  --serve) set -- serve ;;
+  *)
+    echo "docs.sh: unknown argument '$1'; write --serve or nothing" >&2
+    exit 2
+    ;;
+esac
+if [ -z "${HEMIOLA_PROGRAM:-}" ]; then
+  scripts/setup.sh --python
+  scripts/build.sh hemiola
+  HEMIOLA_PROGRAM=build/hemiola
+fi
+scripts/install_requirements.sh "$built/site-tools" scripts/site/requirements.txt
+export HEMIOLA_PROGRAM PATH="$built/site-tools/bin:$PATH"
+# The theme announces its end of life in every build. CONTRIBUTING.md has a note on that.
+export NO_MKDOCS_2_WARNING=1
+exec mkdocs "$@" --strict
