@@ -1,5 +1,5 @@
 # Common commands. Everything works without make as well: see CONTRIBUTING.md.
-.PHONY: all test test-all demo wheel bench bench-peers format tidy dev asan ubsan tsan fuzz
+.PHONY: all test test-all demo docs wheel bench bench-peers format tidy dev asan ubsan tsan fuzz
 .PHONY: swarm sweeps clean
 
 all:           # the program, at build/hemiola
@@ -13,6 +13,9 @@ test-all:      # all tests
 
 demo:          # train knowledge-graph embeddings on WordNet
 	scripts/demo.sh
+
+docs:          # the documentation site, in build/site
+	scripts/docs.sh
 
 bench:         # the benchmarks that have budgets; needs an idle machine
 	scripts/setup.sh --dev && scripts/build.sh && python3 bench/compare.py
@@ -28,9 +31,11 @@ bench-peers:   # the estimators compared with other libraries; ARGS="clicks -r 1
 format:
 	git ls-files '*.h' '*.cc' | xargs clang-format-14 -i
 
-tidy:
+tidy:          # clang-tidy checks the files that differ from main; with FILES=--all, every file
 	python3 tests/tidy.py
 	git ls-files '*.h' '*.cc' | xargs clang-format-14 --dry-run -Werror
+	scripts/lint_python.sh
+	scripts/clang_tidy.sh $(FILES)
 
 dev asan ubsan:
 	cmake --preset $@ && cmake --build --preset $@ --target tests && ctest --test-dir build-$@ -j 2

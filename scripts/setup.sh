@@ -4,7 +4,7 @@
 #   scripts/setup.sh          for the program and its demo: compiler, libraries, WordNet's files
 #   scripts/setup.sh --python also for `pip install .`: Python's headers, virtual environments
 #   scripts/setup.sh --tests  also for the tests: git, GoogleTest, pytest, etcd, Fashion-MNIST
-#   scripts/setup.sh --dev    also for `make format`, `make fuzz`, `make bench`: clang, ccache, the
+#   scripts/setup.sh --dev    also for `make tidy`, `make fuzz`, `make bench`: clang, ccache, the
 #                             benches' peers, and launchers that runs are tested under
 set -eu
 
@@ -14,8 +14,8 @@ packages="g++ cmake ninja-build libcli11-dev libtomlplusplus-dev libssl-dev
 python="python3-dev python3-venv"
 tests="git libgtest-dev python3-pytest python3-yaml dataset-fashion-mnist etcd-server iproute2
   nftables zstd $python"
-dev="make ccache clang-14 libclang-rt-14-dev clang-format-14 liblinear-tools slurm-wlm openmpi-bin
-  webp"
+dev="make ccache clang-14 libclang-rt-14-dev clang-format-14 clang-tidy-19 liblinear-tools
+  slurm-wlm openmpi-bin webp"
 case "${1:-}" in
   "") ;;
   --python) packages="$packages $python" ;;
