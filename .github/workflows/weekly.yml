@@ -1,0 +1,28 @@
+# The checks that take too long for every change. This workflow passes actionlint, but has not been
+# run on GitHub.
+name: Weekly
+
+on:
+  schedule:
+    - cron: "17 3 * * 0"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  check:
+    runs-on: ubuntu-latest
+    timeout-minutes: 300
+    container:
+      image: debian:12
+      options: --privileged --init
+    strategy:
+      fail-fast: false
+      matrix:
+        command: [make asan, make ubsan, scripts/fuzz.sh 600, make swarm SECONDS=1800]
+    steps:
+      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates
+      - uses: actions/checkout@v5
+      - run: scripts/setup.sh --dev
+      - run: ${{ matrix.command }}
