@@ -6,7 +6,7 @@
 #   scripts/setup.sh --tests  also for the tests: git, GoogleTest, pytest, etcd, Fashion-MNIST
 #   scripts/setup.sh --browser
 #                             also for the slow tests and the screenshots of reports: Chromium
-#   scripts/setup.sh --dev    also for `make format`, `make fuzz`, `make bench`: clang, ccache, the
+#   scripts/setup.sh --dev    also for `make tidy`, `make fuzz`, `make bench`: clang, ccache, the
 #                             benches' peers, and launchers that runs are tested under
 set -eu
 
@@ -17,8 +17,8 @@ python="python3-dev python3-venv"
 tests="git libgtest-dev python3-pytest python3-yaml dataset-fashion-mnist etcd-server iproute2
   nftables zstd $python"
 browser="chromium chromium-driver python3-selenium fonts-inter"
-dev="make ccache clang-14 libclang-rt-14-dev clang-format-14 liblinear-tools slurm-wlm openmpi-bin
-  webp"
+dev="make ccache clang-14 libclang-rt-14-dev clang-format-14 clang-tidy-19 liblinear-tools
+  slurm-wlm openmpi-bin webp"
 case "${1:-}" in
   "") ;;
   --python) packages="$packages $python" ;;
