@@ -110,6 +110,9 @@ nav:
       - Launching: guides/launching.md
       - Ray: python/ray.md
       - guides/runs.md
+      - Reports: guides/reports.md
+      - What-if: guides/what-if.md
+      - Events in Python, TensorBoard and notebooks: python/events.md
       - guides/checkpoints.md
       - Fault tolerance: protocols/survival.md
       - reference/endings.md
@@ -121,6 +124,7 @@ nav:
       - Overview: reference/api.md
       - Settings: generated/settings.md
       - reference/events.md
+      - reference/record.md
       - reference/limits.md
       - Batch size and learning rate: reference/steps.md
       # hooks.py fills these three sections.

@@ -109,7 +109,8 @@ TEST(Framing, Each_kind_of_wrong_frame_has_its_sentence) {
     feed(parser, stream, 1 << 20);
     return parser.error();
   };
-  EXPECT_EQ(error("GET / HTTP/1.1\r\nHost: example\r\n\r\n"), "it sent bytes that are no frame");
+  EXPECT_EQ(error("GET / HTTP/1.1\r\nHost: example\r\nAccept: */*\r\n\r\n"),
+            "it sent bytes that are no frame");
   EXPECT_EQ(error(frame("x", kToyRequest, NodeId{5})), "it sent a frame in the name of node 5");
   EXPECT_EQ(error(frame(std::string(101, 'x')), 100),
             "it sent a frame of 101 bytes, allowed are 100");

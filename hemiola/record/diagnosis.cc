@@ -20,7 +20,8 @@ constexpr double kMuchStalling = 0.1;
 constexpr double kBlockedByLink = 0.2, kBusyLink = 0.15;
 constexpr double kMuchBlocking = 0.35;
 constexpr double kMuchOtherWork = 0.3;
-constexpr double kHotRowShare = 0.3;  // of the time blocked for rows
+constexpr double kExplainedByLink = 0.6;  // of the time blocked
+constexpr double kHotRowShare = 0.3;      // of the time blocked for rows
 // Above this rate, and below this latency, it is the nodes that cannot keep up and not the link.
 constexpr double kFastBytesPerSecond = 250e6, kShortLatency = 1e-3;
 
@@ -69,8 +70,8 @@ double importance(const Finding& finding) {
   return finding.cost * (finding.cause <= Bottleneck::hot_row ? kWeightOfCulprit : 1);
 }
 
-// A direction of a link that has been the limit.
-struct SlowLink {
+// One direction of the link between two nodes.
+struct Link {
   uint32_t from, to;
   double busy_share, bytes_per_second;
 };
@@ -101,6 +102,7 @@ class Examination {
   void examine_stalls();
   void examine_blocking();
   void examine_other_work();
+  std::vector<Link> links_with_data() const;
   std::optional<Finding> thin_link(double blocked) const;
   std::optional<Finding> long_latency(double blocked) const;
   std::optional<Finding> hot_row(double blocked) const;
@@ -170,9 +172,12 @@ void Examination::examine_speeds() {
       slowest, on_host(slowest), percent(quotient(node.usage.examples, all_.usage.examples)),
       percent(waiting));
   finding.evidence.push_back(fmt::format(
-      "It needed {:.1f} times as long as a typical node for the same work. An equal share of the "
-      "work would have been {}.",
-      1 / speed, percent(quotient(node.usage.total_seconds(), all_.usage.total_seconds()))));
+      "It needed {:.1f} times as long as a typical node for the same work.", 1 / speed));
+  const double equal_share = quotient(node.usage.total_seconds(), all_.usage.total_seconds());
+  finding.evidence.push_back(
+      node.usage.examples > 0.9 * equal_share * all_.usage.examples
+          ? "It was nevertheless given as much work as the others."
+          : fmt::format("An equal share of the work would have been {}.", percent(equal_share)));
   std::vector<uint32_t> others;
   for (const auto& [its_speed, id] : slow) {
     const double computing = job_.nodes.at(id).usage[Activity::computing];
@@ -252,23 +257,40 @@ void Examination::examine_blocking() {
   findings_.push_back(std::move(*finding));
 }
 
-std::optional<Finding> Examination::thin_link(double blocked) const {
-  std::vector<SlowLink> slow;
-  size_t links = 0;
+std::vector<Link> Examination::links_with_data() const {
+  std::vector<Link> links;
   for (const auto& [to, node] : job_.nodes) {
     for (const auto& [from, peer] : node.peers) {
-      if (!node.uses_network || peer.transfer_bytes == 0) continue;
-      ++links;
-      const double busy = quotient(peer.transfer_seconds, node.seconds);
-      const double rate = quotient(peer.transfer_bytes, peer.transfer_seconds);
-      if (busy >= kBusyLink && rate < kFastBytesPerSecond) slow.push_back({from, to, busy, rate});
+      if (!node.uses_network || peer.transfer_seconds == 0) continue;
+      links.push_back({from, to, quotient(peer.transfer_seconds, node.seconds),
+                       peer.transfer_bytes / peer.transfer_seconds});
     }
   }
+  return links;
+}
+
+// Messages also take long if one of the two nodes is slow, or has many other links to serve.
+std::optional<Finding> Examination::thin_link(double blocked) const {
+  const std::vector<Link> links = links_with_data();
+  std::map<uint32_t, double> rate_from, rate_to;  // over all busy links of a node
+  std::map<std::pair<uint32_t, uint32_t>, double> busy_in_both_directions;
+  for (const Link& link : links) {
+    busy_in_both_directions[std::minmax(link.from, link.to)] += link.busy_share;
+    if (link.busy_share < kBusyLink / 2) continue;
+    rate_from[link.from] += link.bytes_per_second;
+    rate_to[link.to] += link.bytes_per_second;
+  }
+  std::vector<Link> slow = links;
+  std::erase_if(slow, [&](const Link& link) {
+    return link.busy_share < kBusyLink ||
+           busy_in_both_directions[std::minmax(link.from, link.to)] < kExplainedByLink * blocked ||
+           std::max(rate_from[link.from], rate_to[link.to]) >= kFastBytesPerSecond ||
+           accused_.contains(link.from) || accused_.contains(link.to);
+  });
   if (slow.empty()) return std::nullopt;
-  const SlowLink worst = std::ranges::max(slow, {}, &SlowLink::busy_share);
+  const Link worst = std::ranges::max(slow, {}, &Link::busy_share);
   const auto all_touch = [&](uint32_t id) {
-    return std::ranges::all_of(slow,
-                               [id](const SlowLink& l) { return l.from == id || l.to == id; });
+    return std::ranges::all_of(slow, [id](const Link& l) { return l.from == id || l.to == id; });
   };
   Finding finding{.cause = Bottleneck::slow_link};
   std::string subject = "The links between the nodes were";
@@ -286,7 +308,7 @@ std::optional<Finding> Examination::thin_link(double blocked) const {
       fmt::format("Data from node {} to node {} were under way for {} of the time, and arrived at "
                   "{}. Of the {} directions between nodes that carried data, {} {} like that.",
                   worst.from, worst.to, percent(worst.busy_share),
-                  rate_text(worst.bytes_per_second), links, slow.size(),
+                  rate_text(worst.bytes_per_second), links.size(), slow.size(),
                   slow.size() == 1 ? "was" : "were"),
       step_evidence()};
   finding.advice = advice_against_traffic();
@@ -424,7 +446,9 @@ std::string Examination::crowded_host() const {
   }
   for (const auto& [name, host] : hosts) {
     const double used = quotient(host.process.cpu_seconds, record_.seconds());
-    if (host.workers <= host.cores || used < 0.75 * host.cores || used > 1.1 * host.cores) continue;
+    if (host.cores == 0 || host.workers <= host.cores || used < 0.75 * host.cores ||
+        used > 1.1 * host.cores)
+      continue;
     return fmt::format("{} workers shared {} core{}{}, which slows each of them down.",
                        host.workers, host.cores, host.cores == 1 ? "" : "s",
                        hosts.size() > 1 ? " on " + shown(name) : "");

@@ -24,14 +24,18 @@ void NodeRecorder::observe(const RunEvent& event) {
   const Instant now = now_();
   const std::lock_guard lock(mutex_);
   if (observations_.size() >= kMaxWaitingObservations) return;
+  const auto note = [&](const Metric& metric) {
+    observations_.push_back({Observation::Kind::metric, now, metric});
+  };
   if (const auto* progress = std::get_if<Progress>(&event)) {
-    const double loss = progress->state.loss;
-    if (loss != 0) observations_.push_back({now, Metric{"running_loss", loss}});
+    if (progress->state.loss != 0) note({"running_loss", progress->state.loss});
   } else if (const auto* epoch = std::get_if<EpochFinished>(&event)) {
-    if (epoch->record.loss != 0) observations_.push_back({now, Metric{"loss", epoch->record.loss}});
-    for (const Metric& metric : epoch->record.metrics) observations_.push_back({now, metric});
+    if (epoch->record.loss != 0) note({"loss", epoch->record.loss});
+    std::ranges::for_each(epoch->record.metrics, note);
   } else if (std::holds_alternative<CheckpointSaved>(event)) {
-    observations_.push_back({now});
+    observations_.push_back({Observation::Kind::checkpoint, now});
+  } else if (std::holds_alternative<NodesChanged>(event)) {
+    observations_.push_back({Observation::Kind::end_of_pause, now});
   }
 }
 
@@ -136,9 +140,12 @@ void NodeRecorder::measure(Instant now, bool with_resources) {
   ProcessUsage usage = tracer_.take_sent();
   read_meters(now, usage);
   own_.add(range(std::exchange(measured_at_, now), now), usage);
-  for (const auto& [time, metric] : std::exchange(observations_, {})) {
-    if (metric) own_.add_metric(metric->name, seconds_at(time), metric->value);
-    if (!metric) own_.add_incident({Incident::Kind::checkpoint, seconds_at(time)});
+  for (const auto& [kind, local_time, metric] : std::exchange(observations_, {})) {
+    const double time = seconds_at(local_time);
+    if (kind == Observation::Kind::metric) own_.add_metric(metric.name, time, metric.value);
+    if (kind == Observation::Kind::checkpoint)
+      own_.add_incident({Incident::Kind::checkpoint, time});
+    if (kind == Observation::Kind::end_of_pause) own_.end_pause(time);
   }
   if (!with_resources) return;
   tracer_.describe_links(own_.process());

@@ -43,7 +43,7 @@ class NodeRecorder {
 
   WorkerMeter& meter(size_t worker) { return meters_[worker]; }
   Instant now() const { return now_(); }
-  // Notes metrics and checkpoints.
+  // Notes metrics, checkpoints, and that training continues after a change of the nodes.
   void observe(const RunEvent& event);
   void set_table_names(std::vector<std::string> names);
   // Adds what is known about other processes, or about earlier executions of the run.
@@ -86,8 +86,10 @@ class NodeRecorder {
 
  private:
   struct Observation {
+    enum class Kind : uint8_t { metric, checkpoint, end_of_pause };
+    Kind kind{};
     Instant time;
-    std::optional<Metric> metric;  // nothing: a checkpoint
+    Metric metric = {};
   };
 
   ProcessRecorder::TimeRange range(Instant begin, Instant end) const {

@@ -85,6 +85,17 @@ void ProcessRecorder::add_metric(const std::string& name, double time, double va
   });
 }
 
+void ProcessRecorder::end_pause(double time) {
+  for (Incident& incident : process_.incidents) {
+    const bool was_paused = incident.time + incident.pause_seconds > last_pause_ended_ &&
+                            incident.time + incident.pause_seconds <= time;
+    if (incident.kind == Incident::Kind::checkpoint || !was_paused) continue;
+    incident.pause_seconds = time - incident.time;
+    changes_.incidents = true;
+  }
+  last_pause_ended_ = time + 1e-6;  // beyond any error of rounding
+}
+
 // Checkpoints are dropped first, because a long run has many, and failures matter more.
 void ProcessRecorder::add_incident(const Incident& incident) {
   std::vector<Incident>& incidents = process_.incidents;

@@ -41,6 +41,8 @@ class ProcessRecorder {
   // Ignores values that are not finite, and new names if there are kMaxMetrics already.
   void add_metric(const std::string& name, double time, double value);
   void add_incident(const Incident& incident);
+  // The workers train again, which ends the pause of the incidents since the last call.
+  void end_pause(double time);
 
   Changes take_changes() { return std::exchange(changes_, {}); }
   ProcessRecord& process() { return process_; }
@@ -54,6 +56,7 @@ class ProcessRecorder {
 
   ProcessRecord process_;
   Changes changes_;
+  double last_pause_ended_ = 0;
   std::deque<TimeRange> suspensions_;  // the latest ones
   std::set<std::string> metric_names_;
 };

@@ -101,7 +101,7 @@ void MeteredWorker::Port::note_step(size_t examples) {
   if (worker_.slowdown_ > 1) slow_down();
   const Instant now = worker_.recorder_->now();
   worker_.meter_->end_step(examples, now);
-  if (now < next_reads_) return;
+  if (!has_keys_ || now < next_reads_) return;
   next_reads_ = now + std::min(worker_.meter_->resolution(), milliseconds(20));
   record::ProcessUsage reads = row_reads_();
   reads.add(std::exchange(reported_reads_, reads), -1);

@@ -49,7 +49,7 @@ class MeteredWorker {
 
     // Only the calls between these two are measured, because the others come from another thread
     // (worker_slot.h). `row_reads` returns the generation's totals so far. `has_keys` is false if
-    // tables are fetched by partition instead of by row.
+    // tables are fetched by partition instead of by row, and then no rows are counted.
     void start_measuring(std::function<record::ProcessUsage()> row_reads, bool has_keys);
     void stop_measuring() { is_measuring_ = false; }
 

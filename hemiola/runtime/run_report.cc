@@ -69,8 +69,8 @@ void RunReport::begin_generation(const WorkerGeneration& generation) {
   saving(0);
   if (!generation.node.first_pass) {
     const History::Counts counts = generation.log().history().counts();
-    events().emit(NodesChanged{generation.node.number, generation.place().nodes, counts.lost,
-                               counts.joined, counts.left});
+    emit_and_record(NodesChanged{generation.node.number, generation.place().nodes, counts.lost,
+                                 counts.joined, counts.left});
   } else if (!std::exchange(has_started_, true)) {
     events().emit(RunStarted{flags_.run_folder, flags_.resume.path, summary_.nodes,
                              summary_.workers, summary_.sync});

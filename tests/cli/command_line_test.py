@@ -30,9 +30,11 @@ def test_a_run_shows_its_settings_its_epochs_its_quality_and_where_the_summary_i
     assert lines[1] == "[data]    examples = 60000  users = 400  items = 300"
     epochs = [line for line in lines if line.startswith("epoch ")]
     assert len(epochs) == 4 and "rmse" in epochs[-1]
-    assert lines[-4].startswith("result:  mf under shared") and "rmse" in lines[-4]
-    assert lines[-2] == "summary: runs/job/1/summary.json"
-    assert lines[-1].startswith("model:   runs/job/1/model  ")
+    assert lines[-6].startswith("result:  mf under shared") and "rmse" in lines[-6]
+    assert lines[-4] == "summary: runs/job/1/summary.json"
+    assert lines[-3].startswith("model:   runs/job/1/model  ")
+    assert lines[-2].startswith("verdict: ")
+    assert lines[-1] == "report:  runs/job/1/report.html"
     assert done.stderr == ""
     assert "\x1b" not in done.stdout
 
@@ -64,7 +66,8 @@ def test_the_summary_has_every_key_and_the_history_a_line_per_epoch(hemiola):
     assert [json.loads(line) for line in history] == summary["epochs"]
     assert summary["final"]["loss"] == summary["epochs"][-1]["loss"]
     assert sorted(p.name for p in (hemiola.folder / "here").iterdir()) == [
-        "checkpoints", "lock", "metrics.jsonl", "model", "summary.json"]
+        "checkpoints", "lock", "metrics.jsonl", "model", "record.json", "report.html",
+        "summary.json"]
 
 
 @pytest.mark.parametrize("nodes", ["1", "2"])

@@ -32,7 +32,7 @@ def test_every_node_saves_the_rows_that_it_owns(hemiola, verb, nodes):
     done = hemiola.run(verb, hemiola.job, "--nodes", str(nodes), *words)
     assert done.returncode == 0, done.stderr
     run = "runs/job/sim/1" if verb == "sim" else "runs/job/1"
-    assert done.stdout.splitlines()[-1].startswith(f"model:   {run}/model  ")
+    assert f"\nmodel:   {run}/model  " in done.stdout
     folder = hemiola.folder / run / "model"
     assert sorted(p.name for p in folder.iterdir()) == [
         *(f"factors.{n}.safetensors" for n in range(nodes)), "known.txt", "manifest.json"]

@@ -3,6 +3,7 @@
 
 #include <filesystem>
 #include <fstream>
+#include <numeric>
 
 #include "hemiola/io/untrusted.h"
 #include "hemiola/record/diagnosis.h"
@@ -30,15 +31,16 @@ struct Job {
 
   void train_table(Run& run) const {
     const Table table = run.table("users", {.rows = 100'000, .dim = 64});
+    std::vector<int64_t> keys_of_worker(own_rows);
+    std::iota(keys_of_worker.begin(), keys_of_worker.end(), 20'000 * run.id() + 10);
     Random random(static_cast<uint64_t>(run.id()));
     for ([[maybe_unused]] const int epoch : run.epochs(2)) {
       for ([[maybe_unused]] const Examples block :
            run.blocks(300 * examples_per_step, examples_per_step)) {
         std::vector<int64_t> keys(16);
         for (int64_t& key : keys)
-          key = random.chance(hot_share)
-                    ? 7
-                    : static_cast<int64_t>(20'000 * run.id() + 10 + random.below(own_rows));
+          key = random.chance(hot_share) ? 7 : keys_of_worker[random.below(own_rows)];
+        if (placement != "static") table.prefetch(keys_of_worker, 0);
         table.pull(keys);
         table.push(keys, std::vector<float>(keys.size() * 64, 1e-3f));
       }
@@ -125,6 +127,13 @@ TEST(Verdict, Names_a_slow_node) {
   }
 }
 
+// Its event loop is slow too, and so its messages take long, but that is not the link's fault.
+TEST(Verdict, Names_a_slow_node_among_steps_that_are_too_small) {
+  Job job{"ssp(3)"};
+  job.simulation = {.ns_per_example = 10'000, .speeds = {1, 1, 1, 0.1}};
+  expect_verdict(job, Bottleneck::slow_node, 3);
+}
+
 TEST(Verdict, Names_a_stalling_node) {
   for (const std::string& scheme : kSchemes) {
     const Faults stalls{.stall_chance = 0.05, .stall_seconds = 0.2, .stalling_node = 1};
@@ -162,7 +171,7 @@ TEST(Verdict, Names_a_hot_row_unless_the_cache_hides_it) {
   };
   const std::string named = "Row 7 of the table `users` was hot";
   EXPECT_EQ(first_sentence({.scheme = "bsp", .hot_share = 0.9}).find(named), 0u);
-  EXPECT_EQ(first_sentence({.scheme = "ssp(3)", .hot_share = 1}).find(named), 0u);
+  EXPECT_EQ(first_sentence({.scheme = "async", .hot_share = 1}).find(named), 0u);
   // Each worker has its own rows, which move to it, but all pull the hot row back and forth.
   const Job moving{.scheme = "async", .hot_share = 0.2, .own_rows = 20, .placement = "relocate"};
   EXPECT_EQ(first_sentence(moving).find(named), 0u) << first_sentence(moving);
