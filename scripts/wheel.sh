@@ -6,8 +6,8 @@
 #   scripts/wheel.sh FOLDER [ARG..]  takes the one that is built there; the rest goes to pytest
 #
 # PYTHON names another Python than that of the system. With HEMIOLA_QUICK set, which scripts/test.sh
-# does, it only builds the wheel, installs it, and tests the estimators, saved models, Run and
-# tables.
+# does, it only builds the wheel, installs it, and tests the estimators, saved models, Run,
+# tables and events.
 set -eu
 cd "$(dirname "$0")/.."
 if [ $# = 0 ]; then
@@ -30,7 +30,7 @@ python -m build -q --no-isolation --wheel -o "$work/raw" -Cbuild-dir="$work/obje
 if [ -n "${HEMIOLA_QUICK:-}" ]; then
   pip install -q --force-reinstall --no-deps "$work"/raw/*.whl
   exec python -m pytest -q python/tests/estimator_test.py python/tests/saved_test.py \
-    python/tests/run_test.py python/tests/tables_test.py "$@"
+    python/tests/run_test.py python/tests/tables_test.py python/tests/events_test.py "$@"
 fi
 python -m build -q --no-isolation --sdist -o "$built/dist"
 auditwheel repair -w "$built/dist" "$work"/raw/*.whl

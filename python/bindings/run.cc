@@ -32,7 +32,10 @@ void override_exit_code(int code) {
 void join_job(PythonWorker* self, const std::string& name, const std::string& scheme, uint64_t seed,
               const std::string& folder, const std::optional<std::string>& resume,
               const std::vector<std::string>& settings, bool quiet, const std::string& events_file,
-              bool handles_signals, nb::object fetch_checkpoint, nb::object on_checkpoint) {
+              bool handles_signals, nb::object fetch_checkpoint,
+              const std::vector<SharedEventQueue>& listeners) {
+  std::vector<std::shared_ptr<EventQueue>> queues;
+  for (const SharedEventQueue& listener : listeners) queues.push_back(listener.queue);
   std::construct_at(self,
                     Config{.name = name,
                            .scheme = scheme,
@@ -42,7 +45,7 @@ void join_job(PythonWorker* self, const std::string& name, const std::string& sc
                            .resume = resume,
                            .output = {.quiet = quiet, .events_file = events_file},
                            .handles_signals = handles_signals},
-                    std::move(fetch_checkpoint), std::move(on_checkpoint));
+                    std::move(fetch_checkpoint), std::move(queues));
 }
 
 nb::list history_of(Self self) {
@@ -205,7 +208,8 @@ void bind_run(nb::module_& m) {
   worker
       .def("__init__", join_job, "name"_a, "scheme"_a, "seed"_a, "folder"_a, "resume"_a.none(),
            "settings"_a, "quiet"_a, "events_file"_a, "handles_signals"_a,
-           "fetch_checkpoint"_a.none(), "on_checkpoint"_a.none())
+           "fetch_checkpoint"_a.none(), "event_queues"_a)
+      .def("folder", [](Self self) { return python_text(self.folder()); })
       .def("next", &PythonWorker::next)
       .def("leave", &PythonWorker::leave)
       .def("callback_failed", &PythonWorker::callback_failed)

@@ -44,7 +44,8 @@ void PythonWorker::raise_callback_failure() {
   if (callback_failure_) std::rethrow_exception(std::exchange(callback_failure_, nullptr));
 }
 
-PythonWorker::PythonWorker(Config config, nb::object fetch_checkpoint, nb::object on_checkpoint)
+PythonWorker::PythonWorker(Config config, nb::object fetch_checkpoint,
+                           std::vector<std::shared_ptr<EventQueue>> queues)
     : process_(::getpid()) {
   if (!fetch_checkpoint.is_none()) {
     config.fetch_checkpoint = [fetch = keep(std::move(fetch_checkpoint))] {
@@ -57,18 +58,15 @@ PythonWorker::PythonWorker(Config config, nb::object fetch_checkpoint, nb::objec
       }
     };
   }
-  if (!on_checkpoint.is_none()) {
-    config.listener = [notify = keep(std::move(on_checkpoint))](const RunEvent& event) {
-      const auto* saved = std::get_if<CheckpointSaved>(&event);
-      if (!saved) return;
-      const nb::gil_scoped_acquire acquired;
-      try {
-        notify(python_text(saved->folder));
-      } catch (nb::python_error& error) {
-        error.discard_as_unraisable(notify);
-      }
-    };
-  }
+  config.listener = [folder = folder_, queues = std::move(queues)](const RunEvent& event) {
+    if (const auto* started = std::get_if<RunStarted>(&event)) {
+      const std::lock_guard lock(folder->mutex);
+      folder->path = started->folder;
+    }
+    for (const auto& queue : queues) {
+      queue->push(to_json_line(event), std::holds_alternative<Progress>(event));
+    }
+  };
   // A forked child has none of the engine's threads, and must not touch its parent's job.
   const auto destroy_in_this_process = [process = process_](JoinedRun* joined) {
     if (::getpid() == process) std::default_delete<JoinedRun>()(joined);
@@ -180,6 +178,11 @@ ExactSteps& PythonWorker::exact() {
 
 std::span<const EpochRecord> PythonWorker::history() const {
   return joined_ ? joined_->run.history() : std::span<const EpochRecord>();
+}
+
+std::string PythonWorker::folder() const {
+  const std::lock_guard lock(folder_->mutex);
+  return folder_->path;
 }
 
 Result PythonWorker::finish() {

@@ -17,13 +17,16 @@
 #include <list>
 #include <map>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <span>
+#include <string>
 #include <thread>
 #include <type_traits>
 #include <vector>
 
 #include "hemiola/run.h"
+#include "python/bindings/event_queue.h"
 #include "python/bindings/parts.h"
 
 namespace hemiola {
@@ -85,9 +88,10 @@ struct JoinedRun {
 // Thread safety: all methods need the GIL, and one thread at a time may be in a call.
 class PythonWorker {
  public:
-  // Joins the job. The two functions are for Config::fetch_checkpoint and for the event
-  // CheckpointSaved, and may be None.
-  PythonWorker(Config config, nb::object fetch_checkpoint, nb::object on_checkpoint);
+  // Joins the job. The function is for Config::fetch_checkpoint, and may be None. Each of the
+  // queues gets all events of this process.
+  PythonWorker(Config config, nb::object fetch_checkpoint,
+               std::vector<std::shared_ptr<EventQueue>> queues);
   ~PythonWorker();
   PythonWorker(const PythonWorker&) = delete;
 
@@ -157,6 +161,8 @@ class PythonWorker {
 
   // These work after a callback has failed, too.
   std::span<const EpochRecord> history() const;
+  // The run's folder. It is empty until training has begun, and known only to the first leader.
+  std::string folder() const;
   void fail(const std::exception& error);
   void close();
   bool callback_failed() const { return callback_failed_; }
@@ -175,6 +181,12 @@ class PythonWorker {
     PythonWorker& worker_;
   };
 
+  // The engine's listener writes this, and may outlive the worker.
+  struct AnnouncedFolder {
+    std::mutex mutex;
+    std::string path;
+  };
+
   // Runs a callback with the GIL, and keeps any Python exception for raise_callback_failure().
   template <class Callback>
   auto call_back(const Callback& callback);
@@ -189,6 +201,7 @@ class PythonWorker {
   std::shared_ptr<JoinedRun> joined_;    // null after close()
   std::optional<ExactSteps> exact_;
   uint64_t loops_opened_ = 0;
+  const std::shared_ptr<AnnouncedFolder> folder_ = std::make_shared<AnnouncedFolder>();
 
   // The process that has joined the job. A forked child must not close the run.
   const pid_t process_;

@@ -18,14 +18,15 @@ if TYPE_CHECKING:
     from ._parameter_server.saved import SavedTable
     from ._parameter_server.table import KeySampler, Table
     from ._recommender import Recommender
+    from ._report import Report, report
     from ._run import Run, join
     from ._runs import RunRecord, load, runs
     from ._words import Word2Vec
 
 __all__ = ["Adagrad", "Adam", "Error", "JobEnded", "KeySampler", "KnowledgeGraph",
-           "LogisticRegression", "Recommender", "RowwiseAdagrad", "Run", "RunRecord", "SGD",
-           "SavedTable", "Table", "Word2Vec", "__version__", "constant", "hash_ids", "join", "load",
-           "normal", "runs", "uniform", "write_model"]
+           "LogisticRegression", "Recommender", "Report", "RowwiseAdagrad", "Run", "RunRecord",
+           "SGD", "SavedTable", "Table", "Word2Vec", "__version__", "constant", "hash_ids", "join",
+           "load", "normal", "report", "runs", "uniform", "write_model"]
 
 _MODULES = {"Error": "_core", "JobEnded": "_engine", "KnowledgeGraph": "_graph",
             "LogisticRegression": "_logistic", "Recommender": "_recommender", "Run": "_run",
@@ -33,6 +34,7 @@ _MODULES = {"Error": "_core", "JobEnded": "_engine", "KnowledgeGraph": "_graph",
             "load": "_runs", "runs": "_runs", "hash_ids": "_parameter_server.arrays",
             "write_model": "_parameter_server.model_writer",
             "SavedTable": "_parameter_server.saved",
+            **dict.fromkeys(["Report", "report"], "_report"),
             **dict.fromkeys(["KeySampler", "Table"], "_parameter_server.table"),
             **dict.fromkeys(["SGD", "Adagrad", "RowwiseAdagrad", "Adam", "constant", "normal",
                              "uniform"], "_parameter_server.declarations")}

@@ -6,6 +6,7 @@ the reason, and Python's exit code 1 would mislead a scheduler. Such errors of t
 become JobEnded, which is a SystemExit.
 """
 
+import contextlib
 import functools
 import operator
 import os
@@ -16,6 +17,7 @@ from typing import Any
 
 from . import _core
 from ._core import Error
+from ._events import EventCallback, EventDelivery
 from ._remote_checkpoints import RemoteCheckpoints
 
 # These are raised as Error, with a traceback. All other codes become JobEnded.
@@ -74,27 +76,52 @@ def exception_for(error: Error) -> BaseException:
     return JobEnded(error.code, str(error))
 
 
+def _wait_for_uploads(remote: RemoteCheckpoints) -> None:
+    try:
+        remote.close()
+    except Error as error:  # the launcher has heard the job's outcome, and will not print this
+        print(f"hemiola: {error}", file=sys.stderr, flush=True)
+        raise JobEnded(error.code, str(error)) from None
+
+
 class Engine:
     """Owns a _core.Worker. `release` is called before its memory is freed."""
 
-    def __init__(self, release: Callable[[], None], checkpoint_url: str | None, **config: Any):
-        self._remote = remote = RemoteCheckpoints(checkpoint_url) if checkpoint_url else None
-        fetch = remote.fetch if remote else None
-        # Under `hemiola run` the engine ignores `resume`, but asks this if it has nothing else.
-        if config["resume"] not in (None, "", "auto") and _core.has_supervisor():
-            fetch = functools.partial(os.path.abspath, config["resume"])
+    def __init__(self, release: Callable[[], None], checkpoint_url: str | None,
+                 on_event: EventCallback | None, **config: Any):
+        self._listeners = contextlib.ExitStack()  # they are closed after the worker
+        self._user_events: EventDelivery | None = None
         try:
-            self._worker: _core.Worker | None = _core.Worker(
-                **config, fetch_checkpoint=fetch,
-                on_checkpoint=remote.upload if remote else None)
-        except Error as error:
-            self._wait_for_uploads()
-            raise exception_for(error) from None
+            self._worker: _core.Worker | None = self._join(checkpoint_url, on_event, config)
+        except BaseException as error:
+            self._listeners.close()
+            if isinstance(error, Error) and error.code not in MISTAKES_OF_THE_PROGRAM:
+                raise exception_for(error) from None
+            raise
         self._release, self._process = release, _this_process[-1]
-        self._history: list[dict[str, float]] = []  # kept when the worker is gone
+        self._history: list[dict[str, float]] = []  # this and the next outlive the worker
+        self._folder = ""
         self._ending: BaseException | None = None
         # By `break` or by an exception, which look the same to a generator.
         self.has_left_a_loop = False
+
+    def _join(self, checkpoint_url: str | None, on_event: EventCallback | None,
+              config: dict[str, Any]) -> _core.Worker:
+        queues, fetch = [], None
+        if on_event is not None:
+            self._user_events = self._listeners.enter_context(EventDelivery(on_event))
+            queues.append(self._user_events.queue)
+        if checkpoint_url:
+            remote = RemoteCheckpoints(checkpoint_url)
+            self._listeners.callback(_wait_for_uploads, remote)
+            # It has a queue of its own, so that a slow `on_event` cannot delay an upload.
+            uploads = EventDelivery(remote.on_event, waits_forever=True)
+            queues.append(self._listeners.enter_context(uploads).queue)
+            fetch = remote.fetch
+        # Under `hemiola run` the engine ignores `resume`, but asks this if it has nothing else.
+        if config["resume"] not in (None, "", "auto") and _core.has_supervisor():
+            fetch = functools.partial(os.path.abspath, config["resume"])
+        return _core.Worker(**config, fetch_checkpoint=fetch, event_queues=queues)
 
     @property
     def is_open(self) -> bool:
@@ -109,6 +136,9 @@ class Engine:
                 raise self._ending
             raise Error("this run has ended, or belongs to another process; call hemiola.join() "
                         "again, or load its saved model")
+        if self._user_events and self._is_in_on_event():
+            raise Error("on_event runs in a thread of its own, so it cannot use the Run; take what "
+                        "it needs from the events")
         try:
             return getattr(worker, method)(*arguments)
         except BaseException as error:
@@ -138,14 +168,24 @@ class Engine:
     def history(self) -> list[dict[str, float]]:
         return self.call("history") if self.is_open else self._history
 
+    def folder(self) -> str:
+        """The run's folder, or "" if this process has not been told."""
+        worker = self._worker
+        return worker.folder() if worker and self.is_open else self._folder
+
+    def flush_events(self) -> None:
+        """Waits until `on_event` has had the events so far, unless it is stuck."""
+        if self._user_events:
+            self._user_events.flush()
+
     def close(self, error: BaseException | None = None) -> None:
         """Frees the engine. If the job still runs, this node fails with `error`."""
         worker = self._worker
-        if worker is None or not self.is_open or worker.is_in_call():
+        if worker is None or not self.is_open or worker.is_in_call() or self._is_in_on_event():
             return
         self._worker = None
         try:
-            self._history = worker.history()
+            self._history, self._folder = worker.history(), worker.folder()
             self._release()
         finally:
             if isinstance(error, Error):
@@ -153,12 +193,7 @@ class Engine:
             elif error is not None:
                 worker.fail_node(describe(error))
             worker.close()
-            self._wait_for_uploads()
+            self._listeners.close()
 
-    def _wait_for_uploads(self) -> None:
-        try:
-            if self._remote:
-                self._remote.close()
-        except Error as error:  # the launcher has heard the job's outcome, and will not print this
-            print(f"hemiola: {error}", file=sys.stderr, flush=True)
-            raise JobEnded(error.code, str(error)) from None
+    def _is_in_on_event(self) -> bool:
+        return self._user_events is not None and self._user_events.is_current_thread()

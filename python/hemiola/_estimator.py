@@ -8,6 +8,7 @@ Python has trained.
 import contextlib
 import dataclasses
 import functools
+import html
 import json
 import os
 import re
@@ -23,8 +24,10 @@ from typing import Any, ClassVar, Self
 import numpy as np
 
 from . import _program, _runs
-from ._core import Error, Memory
+from ._core import Error, Memory, has_record
+from ._events import delivery_to
 from ._ids import Ids, is_number
+from ._report import notebook_html
 from ._saved import (json_object, learning_parameters, model_files, open_inside, plain_name,
                      read_inside)
 from ._tables import is_text_file, write_table
@@ -101,6 +104,9 @@ class Estimator:
 
     With `refit`, a fit that has held a part of the data out ends by training on all of them. With
     `warm_start`, a fit starts from what the estimator has already learnt.
+
+    fit() takes `on_event`, a function that gets the events of the training
+    (docs/python/events.md).
     """
 
     epochs: int | None = None
@@ -133,6 +139,17 @@ class Estimator:
         named = [f"{k}={v!r}" for k, v in self.get_params().items() if repr(v) != repr(usual[k])]
         return f"{type(self).__name__}({', '.join(named)})"
 
+    def _name_and_folder(self):
+        return repr(self), str(self.run_.path)
+
+    def _repr_html_(self):
+        """The report of the fit. If this returns None, a notebook shows the text of __repr__()."""
+        sklearn = sys.modules.get("sklearn")
+        wants_text = sklearn and sklearn.get_config()["display"] == "text"
+        if wants_text or not self.__sklearn_is_fitted__() or not has_record(str(self.run_.path)):
+            return None
+        return f"<pre>{html.escape(repr(self))}</pre>{notebook_html(*self._name_and_folder())}"
+
     def __sklearn_tags__(self):
         from sklearn.utils import Tags, TargetTags
         return Tags(estimator_type=None, target_tags=TargetTags(required=False))
@@ -159,7 +176,7 @@ class Estimator:
         return (self.nodes != 1
                 or any(key.startswith(("data.", "cluster.", "model.kind")) for key in keys))
 
-    def _train(self, source, defaults, about, run=None):
+    def _train(self, source, defaults, about, on_event, run=None):
         """Trains, and makes the result this estimator's model.
 
         `defaults` are the settings that apply unless the user gives others. `about` is what only
@@ -172,9 +189,10 @@ class Estimator:
             self._require_same_form(settings)
         may_refit = self.refit and settings.get("data.hold_out") != 0
         spare = source.copy() if may_refit and isinstance(source, Memory) else source
-        early = self._run_program(source, settings, run, start)
-        if may_refit and not early and has_held_out(_runs.RunRecord(run.path)):
-            early = self._refit(spare, settings, run, start)
+        with delivery_to(on_event) as delivery:
+            early = self._run_program(source, settings, run, start, delivery)
+            if may_refit and not early and has_held_out(_runs.RunRecord(run.path)):
+                early = self._refit(spare, settings, run, start, delivery)
         if start:
             self._carry_over(_runs.RunRecord(run.path))
         shutil.rmtree(run.path / "checkpoints", ignore_errors=True)
@@ -232,17 +250,17 @@ class Estimator:
         """Whether any number of threads learns exactly the same model."""
         return False
 
-    def _run_program(self, source, settings, run, start):
+    def _run_program(self, source, settings, run, start, delivery):
         """Returns whether the training was interrupted."""
         try:
-            return _program.train(source, settings, run, self.nodes, self.verbose, start)
+            return _program.train(source, settings, run, self.nodes, self.verbose, start, delivery)
         except Error as error:
             text = self._with_parameter_names(str(error))
             if start and error.code == "incompatible":
                 text = f"warm_start cannot continue the earlier model: {text}"
             raise _program.error_with_code(text, error.code) from None
 
-    def _refit(self, source, settings, run, start):
+    def _refit(self, source, settings, run, start, delivery):
         """Replaces the run's model by one trained on all data for the best number of epochs.
 
         Returns whether it was interrupted. The run then keeps its model, which is the better one.
@@ -252,7 +270,7 @@ class Estimator:
         settings.pop("train.evaluate_on", None)
         whole = own_run()
         try:
-            if self._run_program(source, settings, whole, start):
+            if self._run_program(source, settings, whole, start, delivery):
                 return True
         except KeyboardInterrupt:
             return True

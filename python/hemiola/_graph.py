@@ -12,6 +12,7 @@ import numpy as np
 
 from ._core import Error
 from ._estimator import FACTS, Estimator, own_run
+from ._events import EventCallback
 from ._ids import Ids
 from ._known_facts import add_earlier_facts
 from ._tables import is_table, is_text_file, write_table
@@ -34,16 +35,17 @@ class KnowledgeGraph(Estimator):
     _KEYS = Estimator._KEYS | {"model": "model.scorer", "dim": "model.dim",
                                "negatives": "model.negatives"}
 
-    def fit(self, triples: Any, *, columns: Sequence[str | int] | None = None) -> Self:
+    def fit(self, triples: Any, *, columns: Sequence[str | int] | None = None,
+            on_event: EventCallback | None = None) -> Self:
         """Learns from `triples`, which is a table or a file."""
         usual = {"data.kind": "triples"}
         if is_text_file(triples):
             usual |= self._columns_of_file(columns)
-            return self._train(triples, usual, {"columns": columns})
+            return self._train(triples, usual, {"columns": columns}, on_event)
         run, ids = own_run(), [Ids(), Ids()]
         columns = write_table(triples, run.path / FACTS, self._ROLES, [*ids, ids[0]], columns)
         return self._train(run.path / FACTS, usual,
-                           {"ids": [vars(i) for i in ids], "columns": columns}, run)
+                           {"ids": [vars(i) for i in ids], "columns": columns}, on_event, run)
 
     def _carry_over(self, run):
         add_earlier_facts(self.run_, run)

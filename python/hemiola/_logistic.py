@@ -9,6 +9,7 @@ import numpy as np
 
 from ._core import Error, Memory
 from ._estimator import Estimator
+from ._events import EventCallback
 from ._ids import plain, tagged, untagged
 from ._tables import is_text_file, opened
 from ._temp import scratch
@@ -146,7 +147,8 @@ class LogisticRegression(Estimator):
     _KINDS = ("softmax",)
     _KEYS = Estimator._KEYS | {"C": "model.c"}
 
-    def fit(self, X: Any, y: Any = None, sample_weight: Any = None) -> Self:
+    def fit(self, X: Any, y: Any = None, sample_weight: Any = None, *,
+            on_event: EventCallback | None = None) -> Self:
         """Learns from a dense or sparse matrix `X`, or from a LIBSVM file, which has the labels."""
         usual: dict = {"data.kind": "libsvm", "model.kind": "linear", "model.loss": "softmax",
                        "train.epochs": 10}
@@ -158,7 +160,7 @@ class LogisticRegression(Estimator):
         if is_text_file(X):
             if y is not None or sample_weight is not None or self.class_weight:
                 raise Error("a file has its own labels and takes no weights; read it into X and y")
-            return self._train(X, usual, {})
+            return self._train(X, usual, {}, on_event)
         if y is None:
             raise Error("y should be a 1d array with the class of each row of X, but is missing")
         names, X = names_of(X), as_matrix(X)
@@ -189,10 +191,10 @@ class LogisticRegression(Estimator):
             with scratch("examples.safetensors") as path:
                 write_arrays(path, arrays)
                 (job := path.with_name("job.toml")).touch()
-                self._train(job, usual | {"data.train": path}, about)
+                self._train(job, usual | {"data.train": path}, about, on_event)
         else:
             (memory := Memory()).borrow_examples(arrays)
-            self._train(memory, usual, about)
+            self._train(memory, usual, about, on_event)
         is_last = labels == classes.searchsorted(self.classes_[-1])
         if features <= 256 and self._still_to_gain(X, is_last, arrays.get("weight")) > 0.05:
             warnings.warn("training has ended far from the minimum: take more epochs or a lower "

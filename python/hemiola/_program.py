@@ -84,10 +84,13 @@ class ProgressBar:
 
 
 class EventReader:
-    """Reads the events of a running job, and keeps what the caller needs at the end."""
+    """Reads the events of a running job, and keeps what the caller needs at the end.
 
-    def __init__(self, file, bar):
-        self.file, self.bar = file, bar
+    It also passes them on to `delivery`, which is an EventDelivery or None.
+    """
+
+    def __init__(self, file, bar, delivery=None):
+        self.file, self.bar, self.delivery = file, bar, delivery
         self.partial_line = b""
         self.warnings = []
         self.failures = []  # the `run_failed` events
@@ -100,6 +103,8 @@ class EventReader:
                 event = json.loads(line)
             except ValueError:  # a full disk has cut the line short
                 continue
+            if self.delivery:
+                self.delivery.queue.push(json.dumps(event), event["event"] == "progress")
             if event["event"] in ("progress", "epoch_finished"):
                 self.bar.event = event
             elif event["event"] == "log" and event["level"] in ("warning", "error"):
@@ -180,10 +185,11 @@ def run_as_process(path, words, run, events, start, nodes, stderr):
         return process.returncode, interrupted
 
 
-def train(source, settings, run, nodes, verbose, start=""):
+def train(source, settings, run, nodes, verbose, start="", delivery=None):
     """Trains into the run's folder, and returns whether the job has ended early.
 
-    `start` is the folder of a model that provides the initial values.
+    `start` is the folder of a model that provides the initial values. `delivery` is an
+    EventDelivery that gets the job's events.
     """
     for key in settings:
         if not re.fullmatch(r"\w[\w.]*", str(key)):  # it must not look like an option
@@ -193,7 +199,7 @@ def train(source, settings, run, nodes, verbose, start=""):
     bar = ProgressBar(verbose)
     with (scratch("events.jsonl") as path, open(str(path), "w+b", buffering=0) as file,
           tempfile.TemporaryFile("a+", errors="replace") as stderr):
-        events = EventReader(file, bar)
+        events = EventReader(file, bar, delivery)
         try:
             if isinstance(source, _core.Memory):
                 status, interrupted = run_in_thread(source, words, run, events, start)

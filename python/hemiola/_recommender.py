@@ -14,6 +14,7 @@ import numpy as np
 
 from ._core import Error, Memory, events_in_file, events_in_text, scores_of_pairs
 from ._estimator import Estimator, copy_run, how_many, is_many, own_run
+from ._events import EventCallback
 from ._ids import Ids
 from ._tables import as_list, chosen, is_text_file, write_parts
 from ._temp import scratch
@@ -103,7 +104,7 @@ class Recommender(Estimator):
                                "loss": "model.loss"}
 
     def fit(self, events: Any, *, columns: Sequence[str | int] | None = None,
-            weights: Any = None) -> Self:
+            weights: Any = None, on_event: EventCallback | None = None) -> Self:
         """Learns from `events`: a table, a file, or a sparse matrix of users by items.
 
         `weights` makes the events clicks that count so many times. It is the name or number of a
@@ -113,7 +114,7 @@ class Recommender(Estimator):
             raise Error("`weights` are for clicks, so `columns` must name only user and item")
         if is_text_file(events):
             return self._train(events, self._settings_for_file(events, columns, weights),
-                               {"columns": columns})
+                               {"columns": columns}, on_event)
         ids, third_column = [Ids(), Ids()], ThirdColumn()
         if weights is None:
             names, parts = chosen(events, self._ROLES, ids, columns)
@@ -139,7 +140,8 @@ class Recommender(Estimator):
             if self.loss and len(names) == 3:
                 raise Error("`loss` is for clicks; leave it out, or the column of ratings")
             usual["model.kind"] = "mf" if len(names) == 3 else "ranking"
-            return self._train(source, usual, {"ids": [vars(i) for i in ids], "columns": names})
+            return self._train(source, usual, {"ids": [vars(i) for i in ids], "columns": names},
+                               on_event)
 
     def _settings_for_file(self, path, columns, weights):
         """What the user has not said about the file is decided as `hemiola train` decides it."""

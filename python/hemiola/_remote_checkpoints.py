@@ -21,6 +21,7 @@ from typing import Any
 
 from ._checkpoint_store import CheckpointStore, DamagedCheckpoint, LocalCheckpoint, checkpoint_name
 from ._core import Error
+from ._events import Event
 
 # The path is relative, so that it is the same on all nodes.
 _DOWNLOADS = Path("runs/.packed/received")
@@ -64,13 +65,19 @@ class RemoteCheckpoints:
             raise _error(text, "invalid_input")
         return folder
 
+    def on_event(self, event: Event) -> None:
+        if event["event"] == "checkpoint_saved":
+            self.upload(event["folder"])
+
     def upload(self, folder: str) -> None:
         """Queues a complete checkpoint, in place of one that still waits. Returns at once."""
         try:
             checkpoint = LocalCheckpoint(folder)
         except (OSError, DamagedCheckpoint) as error:
             self._unreadable = self._not_uploaded(folder, error)
-            _warn(self._unreadable)
+            # The engine removes a checkpoint only for a newer one, whose event follows.
+            if not isinstance(error, FileNotFoundError):
+                _warn(self._unreadable)
             return
         self._unreadable = None
         with self._changed:

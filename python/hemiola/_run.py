@@ -26,11 +26,13 @@ import numpy as np
 from . import _exit, _means, _state
 from ._core import Error
 from ._engine import Engine, whole_number
+from ._events import EventCallback
 from ._exact_steps import AveragedValues, ExactSteps
 from ._parameter_server.declarations import RowOptimizer
 from ._parameter_server.table import (KeySampler, Table, declare_replica, number_of,
                                       prefetch_tables, pull_tables, push_tables)
 from ._publish import publish
+from ._report import notebook_html
 
 Stateful = TypeVar("Stateful")
 
@@ -43,6 +45,12 @@ class Result(NamedTuple):
     nodes_joined: int
     folder: str
     took_part: bool  # false in a process that came after the others had finished
+
+    def _name_and_folder(self) -> tuple[str, str]:
+        return self.folder, self.folder
+
+    def _repr_html_(self) -> str:
+        return notebook_html(*self._name_and_folder())
 
 
 def job_name_from(text: str) -> str:
@@ -72,16 +80,17 @@ class Run:
                  folder: str | os.PathLike | None = None,
                  resume: str | os.PathLike | bool | None = None,
                  settings: Mapping[str, Any] | Iterable[str] | None = None, quiet: bool = False,
-                 checkpoint_url: str | None = None, *, _events_file: str = ""):
+                 checkpoint_url: str | None = None, on_event: EventCallback | None = None, *,
+                 _events_file: str = ""):
         _exit.end_open_run()
         if isinstance(resume, bool):
             resume = "" if resume else None
         if checkpoint_url and folder and resume is None:
             resume = "auto"
         self._engine = Engine(
-            self._release, checkpoint_url, name=name or _default_name(), scheme=scheme or "",
-            seed=whole_number(seed, "seed", 0, 2**64 - 1), folder=os.fspath(folder or ""),
-            resume=None if resume is None else os.fspath(resume),
+            self._release, checkpoint_url, on_event, name=name or _default_name(),
+            scheme=scheme or "", seed=whole_number(seed, "seed", 0, 2**64 - 1),
+            folder=os.fspath(folder or ""), resume=None if resume is None else os.fspath(resume),
             settings=setting_texts(settings), quiet=bool(quiet),
             events_file=os.fspath(_events_file), handles_signals=not _exit.is_interactive())
         self._id, self._workers = self._engine.call("id"), self._engine.call("workers")
@@ -104,6 +113,13 @@ class Run:
 
     def __repr__(self) -> str:
         return f"<Run, worker {self._id} of {self._workers}>"
+
+    def _name_and_folder(self) -> tuple[str, str]:
+        folder = self._result.folder if self._result else self._engine.folder()
+        return folder, folder
+
+    def _repr_html_(self) -> str:
+        return notebook_html(*self._name_and_folder())
 
     # Declarations. All workers make the same ones, before any loop or other call.
 
@@ -261,7 +277,8 @@ class Run:
                 if (block := self._block) is None:
                     outside_blocks.add(value)
                 else:
-                    self._engine.call("add", _means.terms(value, block.stop - block.start), 0)
+                    self._engine.call("add", _means.terms(value, block.stop - block.start),
+                                      _means.FIRST_BLOCK_SUM)
         finally:
             self._is_in_mean = False
         loops = self._block_loops_ended - loops_before
@@ -269,7 +286,7 @@ class Run:
             raise Error("mean() takes the values of one shard, and no others; call it once for "
                         "each shard")
         if loops:
-            return _means.mean_of(self._engine.call("block_totals"))
+            return _means.mean_of(self._engine.call("block_totals")[_means.FIRST_BLOCK_SUM:])
         return outside_blocks.mean_over_workers(lambda terms: self._engine.call("sum", terms))
 
     def sum(self, value: Any) -> Any:
@@ -333,6 +350,7 @@ class Run:
             raise Error("save() needs a path, because this run has no tables")
         else:
             self.once(lambda: publish(path, self._model_file()))
+        self._engine.flush_events()
 
     def _model_file(self) -> Sequence[Any]:
         """The content of the file that save() writes, as a list of buffers."""
@@ -446,7 +464,7 @@ class Run:
 def join(name: str | None = None, scheme: str | None = None, seed: int = 1,
          folder: str | os.PathLike | None = None, resume: str | os.PathLike | bool | None = None,
          settings: Mapping[str, Any] | Iterable[str] | None = None, quiet: bool = False,
-         checkpoint_url: str | None = None) -> Run:
+         checkpoint_url: str | None = None, on_event: EventCallback | None = None) -> Run:
     """Joins the job that this process was started for, and returns at once.
 
     Without a launcher the process is a job of one node, which opens no socket. If an earlier run of
@@ -464,7 +482,9 @@ def join(name: str | None = None, scheme: str | None = None, seed: int = 1,
         quiet: print only warnings and errors.
         checkpoint_url: an fsspec URL that gets a copy of each checkpoint. A job that has nothing
             else to resume from resumes from the newest one there.
+        on_event: a function that gets each event of this process as a dict, in a thread of its
+            own (docs/python/events.md).
 
     The options and settings of `hemiola run` take precedence over these arguments.
     """
-    return Run(name, scheme, seed, folder, resume, settings, quiet, checkpoint_url)
+    return Run(name, scheme, seed, folder, resume, settings, quiet, checkpoint_url, on_event)

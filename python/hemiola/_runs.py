@@ -12,6 +12,7 @@ from . import _core
 from ._core import Error
 from ._optional import needed
 from ._parameter_server.saved import SavedTable
+from ._report import notebook_html
 from ._saved import json_object, model_files, read_inside
 
 
@@ -30,6 +31,14 @@ class RunRecord:
     def __repr__(self):
         figures = "".join(f", {key} {value:.5g}" for key, value in self.result.items())
         return f"<Run {os.path.relpath(self.path)}{figures}>"
+
+    def _name_and_folder(self):
+        return os.path.relpath(self.path), str(self.path)
+
+    def _repr_html_(self):
+        """Without a record, as in a saved model, a notebook shows the text of __repr__()."""
+        has_record = _core.has_record(str(self.path))
+        return notebook_html(*self._name_and_folder()) if has_record else None
 
     def __reduce__(self):
         return RunRecord, (self.path,)

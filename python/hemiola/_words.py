@@ -9,6 +9,7 @@ import numpy as np
 from . import _core
 from ._core import Error
 from ._estimator import Estimator, is_many
+from ._events import EventCallback
 from ._ids import Ids
 from ._runs import keyed_vectors
 from ._tables import as_list, is_path, is_text_file, opened
@@ -54,23 +55,23 @@ class Word2Vec(Estimator):
         "vector_size": "model.dim", "window": "model.window", "min_count": "data.min_count",
         "negative": "model.negatives", "sample": "model.subsample"}
 
-    def fit(self, sentences: Any) -> Self:
+    def fit(self, sentences: Any, *, on_event: EventCallback | None = None) -> Self:
         """Learns from a file, or from an iterable of word lists or strings, which is read once."""
         usual = {"data.kind": "text", "model.kind": "word2vec", "data.words": "as_is",
                  "data.hold_out": 0}
         if is_text_file(sentences):
-            return self._train(sentences, usual, {})
+            return self._train(sentences, usual, {}, on_event)
         ids = Ids(words=True)
         if not self._needs_file():
             memory = _core.Memory()
             for line in lines_of(sentences, ids):
                 memory.add_sentence(line)
-            return self._train(memory, usual, {"ids": [vars(ids)]})
+            return self._train(memory, usual, {"ids": [vars(ids)]}, on_event)
         with scratch("sentences.txt") as path:
             with open(path, "wb") as file:
                 file.writelines(lines_of(sentences, ids))
             (job := path.with_name("job.toml")).touch()
-            return self._train(job, usual | {"data.train": path}, {"ids": [vars(ids)]})
+            return self._train(job, usual | {"data.train": path}, {"ids": [vars(ids)]}, on_event)
 
     def most_similar(self, positive: Any, negative: Any = None,
                      topn: int = 10) -> list[tuple[Any, float]]:

@@ -18,6 +18,7 @@ import threading
 from collections.abc import Callable, Mapping
 from typing import Any, TypeVar
 
+from ._events import EventCallback, delivery_to
 from ._optional import needed
 from ._program import (POLL_SECONDS, PROGRAM, STOPPED_EARLY, EventReader, ProgressBar, environment,
                        error_with_code, tied, wait_or_stop)
@@ -30,7 +31,8 @@ Value = TypeVar("Value")
 def run(function: Callable[..., Value], /, *arguments: Any, nodes: int, name: str | None = None,
         folder: str | os.PathLike | None = None, resume: str | os.PathLike | None = None,
         settings: Mapping[str, Any] | None = None,
-        actor_options: Mapping[str, Any] | None = None) -> Value:
+        actor_options: Mapping[str, Any] | None = None,
+        on_event: EventCallback | None = None) -> Value:
     """Calls `function(*arguments)` in each node, and returns what it has returned in one of them.
 
     The function joins the job as a script does. A node that is lost is started again in a new
@@ -43,6 +45,8 @@ def run(function: Callable[..., Value], /, *arguments: Any, nodes: int, name: st
         resume: a run or a checkpoint to continue from, or "auto" to continue if there is one.
         settings: as for hemiola.join(), over which they take precedence.
         actor_options: for each node's actor, such as {"num_gpus": 1}.
+        on_event: a function that gets the events of all nodes, here in the driver
+            (docs/python/events.md).
 
     Raises:
         Error: if the job has failed.
@@ -62,8 +66,9 @@ def run(function: Callable[..., Value], /, *arguments: Any, nodes: int, name: st
         copy = PrivateFile("call")
         program = UserProgram(["python", "-m", "hemiola._ray_function", copy, RESULT],
                               {copy: call}, dict(actor_options or {}))
-        with open(events, "w+b", buffering=0) as file, Broker(program) as broker:
-            reader = EventReader(file, ProgressBar(False))
+        with (delivery_to(on_event) as delivery, open(events, "w+b", buffering=0) as file,
+              Broker(program) as broker):
+            reader = EventReader(file, ProgressBar(False), delivery)
             status = _launch([*words, "--events", str(events), "--", *broker.words], reader)
     if status == 0 and program.result is not None:
         return ray.cloudpickle.loads(program.result)

@@ -44,7 +44,7 @@ def join(model: torch.nn.Module,
             default on several nodes is "ssp(3)".
         seed: of the order of the data, of the initial rows of embeddings, and from now on of the
             global random generators of PyTorch, NumPy and `random`.
-        **options: those of hemiola.join(), such as name, folder, resume, settings and quiet. Exact
+        **options: those of hemiola.join(), such as folder, resume, settings and on_event. Exact
             steps have two more. `precision` is that of the sum of gradients: "fixed64" gives the
             same bits on any number of nodes, and "float32", which is the default for the warm
             start of "diloco", takes less traffic and memory.
