@@ -176,8 +176,9 @@ class Node:
     def event_for_driver(self, line):
         """The event as a whole line, with the driver's paths in place of the node's own."""
         event, own = json.loads(os.fsdecode(line)), f"{self.folder}run"
-        if "folder" in event and Path(event["folder"]).is_relative_to(own):
-            event["folder"] = str(Path(self.order.out, Path(event["folder"]).relative_to(own)))
+        for field in event.keys() & {"folder", "path"}:
+            if (path := Path(event[field])).is_relative_to(own):
+                event[field] = str(Path(self.order.out, path.relative_to(own)))
         if event.get("resumed_from"):
             event["resumed_from"] = self.order.resume
         if "text" in event:

@@ -2,10 +2,15 @@
 
 Data files and the checkpoint to resume from are sent to each actor before its node starts. Results
 are fetched into the run's folder on the driver while the job runs.
+
+That includes record.json, so a job can be watched, and leaves its record if it is killed. The
+report is made from the last record here, because it names the run's folder.
 """
 
+import json
 import os
 import shutil
+import sys
 import tempfile
 import threading
 from pathlib import Path
@@ -13,9 +18,12 @@ from pathlib import Path
 import ray
 from ray.exceptions import RayActorError
 
+from . import _core
 from ._core import Error
 from ._ray_node import CHUNK, chunks_of, stamp
 from ._saved import files_in, model_files
+
+RECORD, REPORT = "record.json", "report.html"
 
 
 def send(actor, path, name):
@@ -51,12 +59,40 @@ def answers(calls):
             continue
 
 
+class RecordCopy:
+    """Keeps the record of the job's latest leader in the run's folder, and at its end the report.
+
+    A leader that was replaced may still write a record on its own disk. That one has an earlier
+    generation, which is the version of the set of nodes. Generations are compared only among living
+    actors, because they begin anew when the whole job is restarted.
+    """
+
+    def __init__(self, folder):
+        self.folder = str(folder)
+        self.source, self.generation = None, 0  # of the record that was taken last
+
+    def take(self, text, actor, living_actors):
+        facts = json.loads(text)["run"]
+        if self.source in living_actors and facts["generation"] < self.generation:
+            return
+        self.source, self.generation = actor, facts["generation"]
+        has_ended = facts["state"] != "running"
+        try:
+            _core.write_file_of_run(self.folder, RECORD, text)
+            if has_ended:
+                page = _core.report_page([(self.folder, self.folder)])
+                _core.write_file_of_run(self.folder, REPORT, page.encode())
+        except Error as error:  # a run never fails for the sake of its report
+            if has_ended:
+                print(f"hemiola: the run has no report: {error}", file=sys.stderr)
+
+
 class Collector:
     """Fetches results. A model or a checkpoint appears completely or not at all. Thread-safe."""
 
     def __init__(self, order):
         self.out, self.keep = Path(order.out), int(order.setting("checkpoint.keep"))
-        self.patterns = ["metrics.jsonl", "model/manifest.json", "summary.json"]
+        self.patterns = ["metrics.jsonl", "model/manifest.json", "summary.json", RECORD]
         if not order.setting("checkpoint.dir"):
             if (self.out / "checkpoints").is_symlink():
                 raise Error(f"{self.out}/checkpoints is a symbolic link; if the checkpoints are "
@@ -65,6 +101,7 @@ class Collector:
         self.lock = threading.Lock()
         self.known = {}  # by actor: the stamps of what was fetched
         self.knows_nothing = False
+        self.record = RecordCopy(self.out)
 
     def checkpoints(self):
         return sorted((self.out / "checkpoints").glob("ckpt-*"))
@@ -73,9 +110,13 @@ class Collector:
         with self.lock:
             calls = {a: a.changed_files.remote(self.patterns, self.known.setdefault(a, {}))
                      for a in actors}
-            for actor, texts in answers(calls):
+            changed = dict(answers(calls))
+            for actor, texts in changed.items():
                 for name, (now, text) in texts.items():
-                    self.take(Path(name), text, actors)
+                    if name == RECORD:
+                        self.record.take(text, actor, living_actors=changed)
+                    else:
+                        self.take(Path(name), text, actors)
                     self.known[actor][name] = now
 
     def take(self, name, text, actors):

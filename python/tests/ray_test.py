@@ -21,6 +21,7 @@ from hemiola._ray_node import in_thread
 from jobs import Job, events_in
 from pages_test import run_page
 from ray.cluster_utils import Cluster
+from records import record_of
 
 import psutil  # Ray brings it
 
@@ -71,6 +72,23 @@ def test_a_run_continues_from_its_checkpoint():
     assert hm.load("r").summary["resumed"]["epoch"] == 4
 
 
+def test_the_record_of_a_replaced_leader_is_not_taken():
+    with hm.join(folder="node", quiet=True) as run:
+        run.barrier()
+    record, copy = record_of("node"), _ray_files.RecordCopy(".")
+
+    def generation_after(actor, generation, living_actors):
+        record["run"]["generation"] = generation
+        copy.take(json.dumps(record).encode(), actor, living_actors)
+        return record_of(".")["run"]["generation"]
+
+    Path("report.html").write_text("a user's own file")
+    assert generation_after("new leader", 5, ["old leader", "new leader"]) == 5
+    assert generation_after("old leader", 4, ["old leader", "new leader"]) == 5
+    assert generation_after("after a restart", 1, ["after a restart"]) == 1
+    assert Path("report.html").read_text() == "a user's own file"
+
+
 def solo_result():
     result = numpy_program.train(name="solo", quiet=True)
     _exit.end_open_run()
@@ -84,7 +102,11 @@ def test_a_function_runs_on_the_cluster_and_its_failure_is_raised():
         sys.path.append(folder)
         return importlib.import_module("numpy_program").train(faults)
 
-    assert hemiola.ray.run(train, ["1:3:kill"], nodes=2) == solo_result()
+    events = []
+    assert hemiola.ray.run(train, ["1:3:kill"], nodes=2, on_event=events.append) == solo_result()
+    [report] = [Path(event["path"]) for event in events if event["event"] == "report_written"]
+    assert report.samefile("runs/train/1/report.html")
+    assert record_of("runs/train/1")["run"]["state"] == "finished"
     assert hm.load("train/1").summary["survived"]["nodes_lost"] == 1
     with pytest.raises(hm.Error, match="planted"):
         hemiola.ray.run(train, ["0:1:raise"], nodes=1)
@@ -95,6 +117,9 @@ def test_a_script_loses_the_raylet_of_node_0_and_gets_the_weights_of_a_solo_run(
     job = Job(numpy_program.__file__, "0:10:wait", nodes=3, options=["--on", "ray"])
     node = psutil.Process(int(job.wait_until(lambda: Path("waiting").exists()
                                              and Path("waiting").read_text())))
+    folder = Path("runs/numpy_program/1")
+    job.wait_until((folder / "record.json").exists)
+    assert record_of(folder)["run"]["state"] == "running"
     ancestors = {parent.pid for parent in node.parents()}
     [raylet] = [raylet for raylet in cluster.worker_nodes
                 if raylet.all_processes["raylet"][0].process.pid in ancestors]
@@ -102,6 +127,7 @@ def test_a_script_loses_the_raylet_of_node_0_and_gets_the_weights_of_a_solo_run(
     assert job.wait() == 0 and job.events("nodes_changed", nodes_lost=1)
     assert [json.loads(Path(f"result-{n}.json").read_text()) for n in (1, 2)] == [solo, solo]
     assert hm.load("numpy_program/1").summary["survived"]["nodes_lost"] == 1
+    assert record_of(folder)["run"]["state"] == "finished" and (folder / "report.html").exists()
     cluster.add_node(num_cpus=1)
     assert Job(numpy_program.__file__, nodes=2,
                options=["--on=ray", "--resume", "runs/numpy_program/1"]).wait() == 0
