@@ -11,6 +11,7 @@ import pytest
 import torch
 from framework_faults import notes, run_with_faults
 from lightning.pytorch.utilities import rank_zero_only
+from records import curves_of, logged_by_run, seconds_spent
 
 import hemiola.lightning
 
@@ -36,7 +37,7 @@ def checkpoints(folder):
 def test_kills_of_the_leader_and_joins_change_nothing():
     trainer = program.make()
     alone = program.result_of(trainer, program.Classifier())
-    trainer.strategy.run.finish()
+    folder_alone = trainer.strategy.run.finish().folder
     assert 20 <= alone["step"] < 72, "it must stop early, and after the second kill"
     shutil.move("output", "alone")
 
@@ -52,6 +53,11 @@ def test_kills_of_the_leader_and_joins_change_nothing():
                                    atol=0, rtol=0)
     # The nodes have shared the six batches of a validation.
     assert notes("validated").count(2) == 6
+
+    folder = "runs/lightning_program/1"
+    assert curves_of(folder) == {"running_loss", "loss_step", "loss_epoch", "indices", "val_loss"}
+    assert seconds_spent(folder, "evaluating") > 0
+    assert logged_by_run(folder) == logged_by_run(folder_alone)
 
 
 @pytest.mark.parametrize("scheme, has_faults", [("diloco", True), ("backup_workers", False)])

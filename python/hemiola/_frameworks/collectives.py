@@ -8,14 +8,15 @@ After local steps, Run.once() and Run.blocks() also average the models, which ta
 slow network. What does not need the model, such as a line of a log, is made of sums alone.
 """
 
+import math
 import secrets
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from typing import Any, TypeVar
 
 import numpy as np
 
-from .. import _exit
+from .. import _exit, _means
 from .._core import Error
 from ..torch import Run
 from .packing import pack, unpack
@@ -109,6 +110,16 @@ class Collectives:
             self.once(lambda: held.update({0: compute()}))
             if received := self.exchange(held, 1):
                 return received[0]
+
+    def log(self, metrics: Mapping[str, Any]) -> None:
+        """Adds the finite numbers among a framework's metrics to the run's history and report."""
+        numbers = {}
+        for name, value in metrics.items():
+            with suppress(Error):  # a framework may also log texts and arrays
+                if math.isfinite(number := _means.number(value)):
+                    numbers[name] = number
+        if numbers and not self.is_local:
+            self.run.log(**numbers)
 
     def any(self, decision: bool) -> bool:
         """Whether the decision is true on some node."""

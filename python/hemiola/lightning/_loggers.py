@@ -1,7 +1,8 @@
 """Lets one node write the logs, and another one continue them when it fails.
 
 Lightning's loggers write if the process has the rank 0. Here that is the node that has last run an
-action of Run.once(), and the metrics of a step or an epoch are written within such an action.
+action of Run.once(), and the metrics of a step or an epoch are written within such an action. They
+also become curves in the run's report, even if the trainer has no logger.
 """
 
 import csv
@@ -54,16 +55,16 @@ def share(trainer: pl.Trainer, collectives: Collectives) -> None:
         logger._version = version
     for saver, folder in zip(savers, folders, strict=True):
         saver.dirpath = folder
-    if not trainer.loggers:
-        return
-    if trainer.enable_autolog_hparams:
+    if trainer.loggers and trainer.enable_autolog_hparams:
         collectives.once(partial(_log_hyperparams, trainer))
     log_metrics = trainer._logger_connector.log_metrics
 
     def log_once(metrics: dict[str, Any], step: int | None = None) -> None:
-        if step is None:
-            collectives.everywhere(partial(log_metrics, metrics), needs_model=False)
-        else:  # after each batch of a validation, which is too often to wait for all nodes
+        if step is not None:  # after each batch of a validation, which is too often to wait for all
             log_metrics(metrics, step)
+            return
+        collectives.log({name: value for name, value in metrics.items() if name != "step"})
+        if trainer.loggers:
+            collectives.everywhere(partial(log_metrics, metrics), needs_model=False)
 
     trainer._logger_connector.log_metrics = log_once

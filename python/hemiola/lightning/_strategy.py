@@ -91,7 +91,7 @@ class Strategy(SingleDeviceStrategy):
         device: The one device of this process. The default is the first one of the accelerator.
         seed: Decides the order of the data, augmentation and dropout.
         scheme: "exact", or for a slow network "diloco", "gossip", "groups" or "backup_workers".
-        options: Further arguments of hemiola.torch.join(), such as `folder` or `settings`.
+        options: Further arguments of hemiola.torch.join(), such as `folder` or `on_event`.
 
     Attributes:
         run: The hemiola.torch.Run, from the start of training on.

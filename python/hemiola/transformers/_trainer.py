@@ -32,6 +32,9 @@ _STATE_FIELDS = ("global_step", "epoch", "num_input_tokens_seen", "total_flos", 
 _TRAINER_FIELDS = ("current_flos", "_tr_loss", "_total_loss_scalar", "_globalstep_last_logged",
                    "_initial_global_step", "_initial_num_input_tokens_seen", "_position",
                    "_planned_steps", "_steps_in_tally", "_last_mean_loss")
+# The endings of the names that Trainer logs about time and progress, and not about the model.
+_NOT_METRICS = ("epoch", "_runtime", "_per_second", "_preparation_time", "total_flos", "train_loss",
+                "num_input_tokens_seen")
 _SHARDED = "every node needs the whole model and optimizer to take over from any other"
 
 
@@ -65,7 +68,7 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
 
     Args:
         scheme: "exact", or for a slow network "diloco", "gossip", "groups" or "backup_workers".
-        join_options: Further arguments of hemiola.torch.join(), such as `folder` or `settings`.
+        join_options: Further arguments of hemiola.torch.join(), such as `folder` or `on_event`.
 
     Attributes:
         run: The hemiola.torch.Run, from the start of train() on.
@@ -99,6 +102,13 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
         finally:
             if self._loop:
                 self._loop.close()
+
+    def log(self, logs: dict[str, float], *arguments: Any, **options: Any) -> None:
+        """Logs as usual. The loss and the metrics also become curves in the run's report."""
+        super().log(logs, *arguments, **options)
+        if self._collectives:
+            self._collectives.log({name: value for name, value in logs.items()
+                                   if not name.endswith(_NOT_METRICS)})
 
     def _init_training_state(self, *arguments: Any, **options: Any) -> tuple[int, int]:
         epoch, batches = super()._init_training_state(*arguments, **options)
