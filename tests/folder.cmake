@@ -9,7 +9,7 @@ set(tests_folder ${CMAKE_CURRENT_LIST_DIR})
 
 # The files python/tests/NAME_test.py that run in the environment with PyTorch, the longest first.
 set(torch_tests torch_faults transformers lightning embeddings torch_local_steps scheme_quality
-    torch torch_pages fsspec)
+    torch torch_reports torch_pages fsspec)
 
 # Only `scripts/test.sh --all` builds and runs these. CONTRIBUTING.md explains the two tiers.
 set(slow_tests
