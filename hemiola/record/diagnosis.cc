@@ -21,7 +21,7 @@ constexpr double kBlockedByLink = 0.2, kBusyLink = 0.15;
 constexpr double kMuchBlocking = 0.35;
 constexpr double kMuchOtherWork = 0.3;
 constexpr double kExplainedByLink = 0.6;  // of the time blocked
-constexpr double kHotRowShare = 0.3;      // of the time blocked for rows
+constexpr double kHotRowShare = 0.15;     // of the time blocked
 // Above this rate, and below this latency, it is the nodes that cannot keep up and not the link.
 constexpr double kFastBytesPerSecond = 250e6, kShortLatency = 1e-3;
 
@@ -106,6 +106,7 @@ class Examination {
   std::optional<Finding> thin_link(double blocked) const;
   std::optional<Finding> long_latency(double blocked) const;
   std::optional<Finding> hot_row(double blocked) const;
+  std::optional<Finding> busy_between_steps() const;
   Finding small_or_uneven_steps(double blocked) const;
   Finding healthy() const;
 
@@ -346,10 +347,10 @@ std::optional<Finding> Examination::hot_row(double blocked) const {
     fetching += process.fetch_seconds;
     for (const HotRow& row : process.hot_rows) rows[{row.table, row.key}] += row.seconds;
   }
-  if (rows.empty() || share_of_job(fetching) < blocked / 2) return std::nullopt;
+  if (rows.empty()) return std::nullopt;
   const auto& [row, seconds] =
       *std::ranges::max_element(rows, {}, [](auto& e) { return e.second; });
-  if (seconds < kHotRowShare * fetching) return std::nullopt;
+  if (share_of_job(seconds) < kHotRowShare * blocked) return std::nullopt;
   return Finding{
       .cause = Bottleneck::hot_row,
       .sentence = fmt::format("Row {} of the table {} was hot: the workers spent {} of their time "
@@ -363,9 +364,34 @@ std::optional<Finding> Examination::hot_row(double blocked) const {
           "padding, leave it out of the data."};
 }
 
+// A node causes most of the waiting, although its steps are as fast as those of the others.
+std::optional<Finding> Examination::busy_between_steps() const {
+  constexpr double kMostOfTheWaiting = 0.75;
+  for (const auto& [id, node] : job_.nodes) {
+    if (job_.nodes.size() == 1 ||
+        waited_for(id) < kMostOfTheWaiting * all_.usage[Activity::waiting])
+      continue;
+    return Finding{
+        .cause = Bottleneck::uneven_work,
+        .node = id,
+        .sentence = fmt::format(
+            "Node {}{} had more to do than the others, which waited {} of their time for it.", id,
+            on_host(id), percent(job_.waiting_caused_by(id))),
+        .evidence = {fmt::format("Its steps were not slow, but it computed for {} of its time, and "
+                                 "all nodes together for {}.",
+                                 percent(node.share(Activity::computing)),
+                                 percent(all_.share(Activity::computing)))},
+        .advice =
+            "Look for work that only this node does, such as evaluating or logging in once(), "
+            "or use smaller blocks, so that each worker gets several."};
+  }
+  return std::nullopt;
+}
+
 Finding Examination::small_or_uneven_steps(double blocked) const {
   const double steps = all_.whole_steps();
   if (all_.share(Activity::waiting) > 2 * all_.share(Activity::communicating)) {
+    if (const auto finding = busy_between_steps()) return *finding;
     return {.cause = Bottleneck::uneven_work,
             .sentence = fmt::format("The work was divided unevenly: no node stands out, but the "
                                     "workers waited for each other for {} of their time.",

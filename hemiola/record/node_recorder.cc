@@ -32,6 +32,8 @@ void NodeRecorder::observe(const RunEvent& event) {
   } else if (const auto* epoch = std::get_if<EpochFinished>(&event)) {
     if (epoch->record.loss != 0) note({"loss", epoch->record.loss});
     std::ranges::for_each(epoch->record.metrics, note);
+  } else if (const auto* plotted = std::get_if<MetricsPlotted>(&event)) {
+    std::ranges::for_each(plotted->metrics, note);
   } else if (std::holds_alternative<CheckpointSaved>(event)) {
     observations_.push_back({Observation::Kind::checkpoint, now});
   } else if (std::holds_alternative<NodesChanged>(event)) {

@@ -108,6 +108,10 @@ Json::Object event_json(const EpochFinished& e) {
   return json;
 }
 
+Json::Object event_json(const MetricsPlotted& e) {
+  return {{"event", "metrics_plotted"}, {"metrics", metrics_json(e.metrics)}};
+}
+
 Json::Object event_json(const NodesChanged& e) {
   return {
       {"event", "nodes_changed"},   {"generation", e.generation},     {"nodes", e.nodes},

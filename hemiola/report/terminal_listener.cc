@@ -72,6 +72,7 @@ class TerminalPrinter {
 
   void operator()(const RunStarted&) {}
   void operator()(const CheckpointSaved&) {}
+  void operator()(const MetricsPlotted&) {}
   void operator()(const NodesChanged&) {}  // the leader's log message also gives the reason
   // The sources of these events print a line of their own, which says more.
   void operator()(const NodeKilled&) {}  // the launcher says what it does about it

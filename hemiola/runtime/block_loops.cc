@@ -86,10 +86,10 @@ void BlockLoops::share_held_blocks(WorkerGeneration& generation) {
   }
 }
 
-void BlockLoops::open(Kind kind, BlockPlan plan) {
+void BlockLoops::open(Kind kind, BlockPlan plan, Purpose purpose) {
   slot_.until_done([&](WorkerGeneration& generation) {
     // With exact steps, loops over blocks do not train.
-    if (kind == Kind::evaluation || declared_.exact_steps()) {
+    if (purpose == Purpose::evaluation || declared_.exact_steps()) {
       generation.meter.switch_to(record::Activity::evaluating);
     }
     kind_ = kind;
@@ -283,7 +283,7 @@ void BlockLoops::end_loop(WorkerGeneration& generation, const PassTotals& totals
   }
 }
 
-void BlockLoops::open_examples(size_t count, size_t size) {
+void BlockLoops::open_examples(size_t count, size_t size, Purpose purpose) {
   const std::string arguments = fmt::format(" of {} examples in blocks of {}", count, size);
   if (size == 0 || size > UINT32_MAX || count / size >= kMaxBlocks) {
     throw Error(
@@ -298,7 +298,7 @@ void BlockLoops::open_examples(size_t count, size_t size) {
   for (size_t first = 0; first < count; first += size) {
     plan.blocks.push_back({static_cast<uint32_t>(std::min(size, count - first))});
   }
-  open(Kind::copying, std::move(plan));
+  open(Kind::copying, std::move(plan), purpose);
 }
 
 std::optional<Examples> BlockLoops::next_examples() {
@@ -321,7 +321,7 @@ void BlockLoops::for_each_block(const BlockPlan& plan, const std::function<void(
   if (!position_.epoch || position_.epoch->index == 0) {
     operations_.run({"for_each_block()", fmt::format(" with plan {:08x}", hash_of(plan) >> 32)});
   }
-  open(Kind::zero_copy, plan);
+  open(Kind::zero_copy, plan, Purpose::training);
   slot_.until_done([&](WorkerGeneration& generation) {
     while (take_block(generation)) {
       rows_.show_replicas(generation);
@@ -395,7 +395,7 @@ std::vector<Metric> BlockLoops::evaluate(const Evaluation& evaluation) {
   operations_.require_quiet_tables("evaluate()");
   BlockPlan plan;
   plan.blocks.assign(evaluation.parts, BlockSpec{.examples = 1});
-  open(Kind::evaluation, std::move(plan));
+  open(Kind::evaluation, std::move(plan), Purpose::evaluation);
   const Totals of_training = totals_;
   slot_.until_done([&](WorkerGeneration& generation) { evaluate_parts(generation, evaluation); });
   std::vector<double> sums = std::exchange(totals_, of_training).sums;

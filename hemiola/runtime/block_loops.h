@@ -57,7 +57,7 @@ class BlockLoops {
   // The copying level. open_examples() begins a loop over `count` examples in blocks of `size`.
   // next_examples() finishes the current block and returns the next one, or nullopt when the loop
   // is over.
-  void open_examples(size_t count, size_t size);
+  void open_examples(size_t count, size_t size, Purpose purpose);
   std::optional<Examples> next_examples();
 
   // The zero-copy level.
@@ -82,7 +82,7 @@ class BlockLoops {
     bool timed = true;        // false if it began in an earlier generation, so its time is unknown
   };
 
-  void open(Kind kind, BlockPlan plan);
+  void open(Kind kind, BlockPlan plan, Purpose purpose);
   void open_pass(WorkerGeneration& generation);
   std::shared_ptr<const BlockPlan> plan_for(WorkerGeneration& generation) const;
   // Restarts the pass if the run was resumed in it with data that are cut into different blocks.

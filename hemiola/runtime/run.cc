@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "hemiola/runtime/real_node.h"
+#include "hemiola/runtime/run_report.h"
 #include "hemiola/runtime/worker.h"
 
 namespace hemiola {
@@ -170,9 +171,9 @@ Loop<int> Run::epochs(int count) {
 
 void Run::commit() { worker_.loops.commit(); }
 
-Loop<Examples> Run::blocks(size_t count, size_t size) {
-  return Loop<Examples>([&blocks = worker_.blocks, count, size, begun = false]() mutable {
-    if (!std::exchange(begun, true)) blocks.open_examples(count, size);
+Loop<Examples> Run::blocks(size_t count, size_t size, Purpose purpose) {
+  return Loop<Examples>([&blocks = worker_.blocks, count, size, purpose, begun = false]() mutable {
+    if (!std::exchange(begun, true)) blocks.open_examples(count, size, purpose);
     return blocks.next_examples();
   });
 }
@@ -253,6 +254,12 @@ void Run::fail(const std::exception& error) {
 }
 
 void Run::log(const std::vector<Metric>& metrics) { worker_.loops.log(metrics); }
+void Run::plot(const std::vector<Metric>& metrics) {
+  worker_.slot.try_once([&](runtime::WorkerGeneration& generation) {
+    runtime::RunReport* report = generation.report();
+    if (report && !generation.catching_up()) report->plot(metrics);
+  });
+}
 std::span<const EpochRecord> Run::history() const { return worker_.position.records; }
 EventStream& Run::events() { return *worker_.setup.events; }
 

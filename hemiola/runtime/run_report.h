@@ -41,6 +41,7 @@ class RunReport {
   // Called at the start of the job and after each change of the set of nodes (generation.h).
   void begin_generation(const WorkerGeneration& generation);
   void progress(const LiveState& state) { emit_and_record(Progress{state}); }
+  void plot(const std::vector<Metric>& metrics) { emit_and_record(MetricsPlotted{metrics}); }
   // `records` are those of all epochs so far; it skips the ones that it has already. With
   // `announce_last` it emits an event for the last. `planned` is the planned number of epochs.
   void add_records(std::span<const EpochRecord> records, bool announce_last, uint32_t planned);

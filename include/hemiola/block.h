@@ -19,6 +19,9 @@
 
 namespace hemiola {
 
+// What a loop over blocks is for.
+enum class Purpose : uint8_t { training, evaluation };
+
 namespace runtime {
 class BlockLoops;
 }

@@ -80,6 +80,11 @@ struct EpochFinished {
   uint32_t epochs = 0;  // planned; 0 if the number is not known in advance
 };
 
+// The leader's program has called Run::plot().
+struct MetricsPlotted {
+  std::vector<Metric> metrics;
+};
+
 // Nodes have failed, left or joined, and training continues with the new set of nodes.
 struct NodesChanged {
   uint64_t generation = 0;  // increases with every such change
@@ -183,10 +188,11 @@ struct TextOutput {
   std::string text;  // whole lines
 };
 
-using RunEvent = std::variant<RunStarted, Progress, EpochFinished, NodesChanged, ActivityStarted,
-                              ActivityEnded, ModelSaved, CheckpointSaved, NodeKilled,
-                              WaitingForDiskSpace, CommunicationBound, StopRequested, TrialFinished,
-                              ReportWritten, RunFinished, RunFailed, LogMessage, TextOutput>;
+using RunEvent =
+    std::variant<RunStarted, Progress, EpochFinished, MetricsPlotted, NodesChanged, ActivityStarted,
+                 ActivityEnded, ModelSaved, CheckpointSaved, NodeKilled, WaitingForDiskSpace,
+                 CommunicationBound, StopRequested, TrialFinished, ReportWritten, RunFinished,
+                 RunFailed, LogMessage, TextOutput>;
 
 using EventListener = std::function<void(const RunEvent&)>;
 

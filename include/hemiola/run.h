@@ -169,8 +169,9 @@ class Run {
   // Loops over blocks.
 
   // This worker's share of the examples 0 to count - 1, in blocks of `size`. Faster workers get
-  // more blocks. The loop ends when all blocks are done; it must not be left earlier.
-  Loop<Examples> blocks(size_t count, size_t size);
+  // more blocks. The loop ends when all blocks are done; it must not be left earlier. The
+  // purpose only decides how the run's report counts the time.
+  Loop<Examples> blocks(size_t count, size_t size, Purpose purpose = Purpose::training);
   // Calls `body` for this worker's share of the blocks that `plan` lists, with zero-copy access to
   // the rows. A change of the membership aborts `body` with an exception, which it must let pass.
   // Every block whose updates could still be lost in a node's failure is then repeated, possibly by
@@ -242,6 +243,9 @@ class Run {
   // workers must log the same. After the last epoch this adds to the result in summary.json, and in
   // a program without epochs() each call makes a record of its own.
   void log(const std::vector<Metric>& metrics);
+  // Adds points to the learning curves in the run's report, and to nothing else. It may be called
+  // at any time, even in every step, and by any of the workers. Only the leader's values count.
+  void plot(const std::vector<Metric>& metrics);
   // The records so far, with that of the current epoch at the end.
   std::span<const EpochRecord> history() const;
   // For messages of the program, which then reach the same listeners as the engine's.

@@ -91,8 +91,9 @@ void bind_operations(nb::class_<PythonWorker>& worker) {
   worker.def("epochs", [](Self self, int count) {
     return self.open_loop([&](Run& run) { return run.epochs(count); }, kSameValue);
   });
-  worker.def("blocks", [](Self self, size_t count, size_t size) {
-    return self.open_loop([&](Run& run) { return run.blocks(count, size); },
+  worker.def("blocks", [](Self self, size_t count, size_t size, bool evaluates) {
+    const Purpose purpose = evaluates ? Purpose::evaluation : Purpose::training;
+    return self.open_loop([&](Run& run) { return run.blocks(count, size, purpose); },
                           [](Examples block) { return block.front(); });
   });
   worker.def("add", [](Self self, const std::vector<double>& terms, size_t first) {
@@ -110,11 +111,14 @@ void bind_operations(nb::class_<PythonWorker>& worker) {
   worker.def("sum", [](Self self, std::vector<double> values) {
     return self.call([&](Run& run) { return run.sum(std::move(values)); });
   });
-  worker.def("log", [](Self self, const std::vector<std::pair<std::string, double>>& pairs) {
-    std::vector<Metric> metrics;
-    for (const auto& [name, value] : pairs) metrics.push_back({name, value});
-    self.call_for_effect([&](Run& run) { run.log(metrics); });
-  });
+  using NamedNumbers = std::vector<std::pair<std::string, double>>;
+  for (const auto& [name, method] : {std::pair("log", &Run::log), std::pair("plot", &Run::plot)}) {
+    worker.def(name, [report = method](Self self, const NamedNumbers& pairs) {
+      std::vector<Metric> metrics;
+      for (const auto& [metric, value] : pairs) metrics.push_back({metric, value});
+      self.call_for_effect([&](Run& run) { (run.*report)(metrics); });
+    });
+  }
   worker.def("finish", [](Self self) {
     const Result result = self.finish();
     return nb::make_tuple(result.seconds, result.nodes_lost, result.nodes_joined,

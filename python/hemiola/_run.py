@@ -76,6 +76,8 @@ class Run:
     When the job ends early for this process, the next call raises JobEnded.
     """
 
+    _shards_evaluate = False  # a loop in NumPy may also train on shard()
+
     def __init__(self, name: str | None = None, scheme: str | None = None, seed: int = 1,
                  folder: str | os.PathLike | None = None,
                  resume: str | os.PathLike | bool | None = None,
@@ -196,15 +198,17 @@ class Run:
         """
         return self._engine.loop("epochs", whole_number(count, "the number of epochs"))
 
-    def blocks(self, count: int, size: int) -> Generator[slice, None, None]:
+    def blocks(self, count: int, size: int, *,
+               evaluates: bool = False) -> Generator[slice, None, None]:
         """Yields this worker's share of the examples 0 to count - 1, as slices of `size`.
 
         Faster workers get more blocks, and those of a failed node are repeated. The loop ends when
-        all blocks are done, and must not be left earlier.
+        all blocks are done, and must not be left earlier. With `evaluates`, the run's report counts
+        its time as evaluating.
         """
         count = whole_number(count, "the number of examples")
         size = whole_number(size, "a block's size", 1)
-        with contextlib.closing(self._engine.loop("blocks", count, size)) as starts:
+        with contextlib.closing(self._engine.loop("blocks", count, size, evaluates)) as starts:
             for start in starts:
                 self._block = slice(start, min(start + size, count))
                 try:
@@ -223,7 +227,7 @@ class Run:
         lengths = [len(column) for column in data] if is_columns else [len(data)]
         if len(set(lengths)) > 1:
             raise Error(f"the arrays given to shard() must have one length, not {lengths}")
-        for block in self.blocks(lengths[0], batch_size):
+        for block in self.blocks(lengths[0], batch_size, evaluates=self._shards_evaluate):
             yield tuple(c[block] for c in data) if is_columns else self._collate(data, block)
 
     def _collate(self, data: Any, block: slice) -> Any:
@@ -397,6 +401,14 @@ class Run:
         makes a record of its own.
         """
         self._engine.call("log", [(name, _means.number(value)) for name, value in metrics.items()])
+
+    def plot(self, **metrics: SupportsFloat) -> None:
+        """Adds points to the learning curves in the run's report, for example after every step.
+
+        Unlike log(), it changes neither the history nor the result. Only the leader's values count.
+        """
+        points = [(name, _means.number(value)) for name, value in metrics.items()]
+        self._engine.call("plot", points)
 
     @property
     def history(self) -> list[dict[str, float]]:

@@ -13,12 +13,6 @@ def curves_of(folder):
     return {name for process in record_of(folder)["processes"] for name in process["metrics"]}
 
 
-def logged_by_run(folder):
-    """The loss and the metrics of each line of metrics.jsonl."""
-    lines = map(json.loads, Path(folder, "metrics.jsonl").read_text().splitlines())
-    return [(line["loss"], line.get("metrics")) for line in lines]
-
-
 def seconds_spent(folder, activity):
     """The time that all workers together have spent on an activity, such as "evaluating"."""
     return sum(seconds or 0 for process in record_of(folder)["processes"]

@@ -71,14 +71,14 @@ def test_the_record_has_the_learning_curves(kind):
                 step.record(loss)
             optimizer.step()
             optimizer.zero_grad()
+            run.plot(norm=model[1].weight.norm())
             if step.number == 5:
                 time.sleep(0.2)  # the shortest time between two reports of the running loss
         with torch.no_grad():
             run.log(output=run.mean(model(batch).mean() for batch in run.shard(ids, 50)))
     folder = run.finish().folder
-    assert curves_of(folder) == {"loss", "running_loss", "output"}
-    if kind != "embeddings":  # with tables, the engine cannot tell shard() from training
-        assert seconds_spent(folder, "evaluating") > 0
+    assert curves_of(folder) == {"loss", "running_loss", "output", "norm"}
+    assert seconds_spent(folder, "evaluating") > 0
 
 
 def test_the_report_names_a_node_that_was_made_slow():

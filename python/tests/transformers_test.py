@@ -11,7 +11,7 @@ import transformers
 import transformers_program as program
 from framework_faults import notes, run_with_faults
 from jobs import Job
-from records import curves_of, logged_by_run, seconds_spent
+from records import curves_of, seconds_spent
 
 import hemiola
 from hemiola._frameworks import collectives
@@ -64,7 +64,6 @@ def test_kills_of_the_leader_and_joins_change_nothing(monkeypatch):
     assert curves_of(folder) == {"running_loss", "loss", "grad_norm", "learning_rate", "eval_loss",
                                  "eval_accuracy"}
     assert seconds_spent(folder, "evaluating") > 0
-    assert logged_by_run(folder) == logged_by_run(next(Path("alone/runs").glob("*/1")))
 
 
 @pytest.mark.parametrize("scheme, has_faults", [("diloco(2)", True), ("gossip", False)])

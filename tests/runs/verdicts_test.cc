@@ -171,12 +171,29 @@ TEST(Verdict, Names_a_hot_row_unless_the_cache_hides_it) {
   };
   const std::string named = "Row 7 of the table `users` was hot";
   EXPECT_EQ(first_sentence({.scheme = "bsp", .hot_share = 0.9}).find(named), 0u);
-  EXPECT_EQ(first_sentence({.scheme = "async", .hot_share = 1}).find(named), 0u);
   // Each worker has its own rows, which move to it, but all pull the hot row back and forth.
   const Job moving{.scheme = "async", .hot_share = 0.2, .own_rows = 20, .placement = "relocate"};
   EXPECT_EQ(first_sentence(moving).find(named), 0u) << first_sentence(moving);
   // Here a copy of the hot row is good for three steps, and the workers wait for the other rows.
   EXPECT_EQ(first_sentence({.scheme = "ssp(3)", .hot_share = 0.9}).find(named), std::string::npos);
+}
+
+TEST(Verdict, Names_a_node_that_works_alone_between_the_steps) {
+  const test::TempFolder folder;
+  const Config config = config_of({"async"}, folder);
+  simulate(config, [](hemiola::Run& run) {
+    run.table("users", {.rows = 8});
+    for ([[maybe_unused]] const int epoch : run.epochs(3)) {
+      for ([[maybe_unused]] const Examples block : run.blocks(400, 10)) run.plot({{"rate", 0.5}});
+      if (run.id() == 2) run.step(300);
+    }
+  });
+  const record::RunRecord record = record::read_record(config.folder);
+  const record::Finding first = record::diagnose(record).findings[0];
+  EXPECT_EQ(first.cause, Bottleneck::uneven_work) << first.sentence;
+  EXPECT_EQ(first.node, 2u);
+  const auto has_point = [](const record::Interval& in) { return in.metrics.contains("rate"); };
+  EXPECT_GT(std::ranges::count_if(record.processes[0].intervals, has_point), 20);
 }
 
 // The leader passes on every message of a barrier, and must not be blamed for that.

@@ -112,14 +112,14 @@ class Collectives:
                 return received[0]
 
     def log(self, metrics: Mapping[str, Any]) -> None:
-        """Adds the finite numbers among a framework's metrics to the run's history and report."""
+        """Adds the finite numbers among a framework's metrics to the curves of the run's report."""
         numbers = {}
         for name, value in metrics.items():
             with suppress(Error):  # a framework may also log texts and arrays
                 if math.isfinite(number := _means.number(value)):
                     numbers[name] = number
         if numbers and not self.is_local:
-            self.run.log(**numbers)
+            self.run.plot(**numbers)
 
     def any(self, decision: bool) -> bool:
         """Whether the decision is true on some node."""

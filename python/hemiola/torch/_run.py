@@ -25,6 +25,8 @@ class Run(_run.Run, abc.ABC):
         model: The model, without the wrapper of torch.compile().
     """
 
+    _shards_evaluate = True
+
     def __init__(self, model: torch.nn.Module, seed: int, **options: Any) -> None:
         self.model = model
         super().__init__(seed=seed, **options)
@@ -63,7 +65,7 @@ class Run(_run.Run, abc.ABC):
             yield from super().shard(data, batch_size)
             return
         check_dataset(data)
-        with closing(self.blocks(len(data), batch_size)) as blocks:
+        with closing(self.blocks(len(data), batch_size, evaluates=True)) as blocks:
             for block in blocks:
                 yield load_examples(data, range(block.start, block.stop), collate_fn)
 
@@ -71,9 +73,11 @@ class Run(_run.Run, abc.ABC):
         """As hemiola.Run.epochs(). Each epoch begins with the same random state on all nodes."""
         return self._random_state.through(super().epochs(count), int)
 
-    def blocks(self, count: int, size: int) -> Generator[slice, None, None]:
+    def blocks(self, count: int, size: int, *,
+               evaluates: bool = False) -> Generator[slice, None, None]:
         """As hemiola.Run.blocks(). A block has the same random state on whichever node gets it."""
-        return self._random_state.through(super().blocks(count, size), lambda block: block.start)
+        blocks = super().blocks(count, size, evaluates=evaluates)
+        return self._random_state.through(blocks, lambda block: block.start)
 
     def once(self, function: Callable[[], object]) -> None:
         """As hemiola.Run.once(). Afterwards all nodes have the same random state again."""
