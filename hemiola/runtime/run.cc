@@ -271,6 +271,13 @@ double Run::now() {
   return worker_.ask([](auto& current) { return (current.port.now() - Instant{}).seconds(); });
 }
 
+void Run::spend(double seconds) {
+  if (!(seconds >= 0 && seconds <= 1e6)) {
+    throw Error(fmt::format("spend() takes 0 to 1e6 seconds, not {}", seconds));
+  }
+  worker_.slot.try_once([&](auto& current) { current.port.spend(hemiola::seconds(seconds)); });
+}
+
 Run join(const Config& config) {
   auto node = std::make_unique<runtime::RealNode>(config);
   runtime::Worker& worker = node->only_worker();

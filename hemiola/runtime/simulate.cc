@@ -3,9 +3,14 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <array>
+#include <cmath>
+#include <functional>
 #include <list>
 #include <set>
 
+#include "hemiola/average/groups/messages.h"
+#include "hemiola/average/replicas/messages.h"
 #include "hemiola/core/exit_status.h"
 #include "hemiola/run.h"
 #include "hemiola/runtime/memory_limit.h"
@@ -53,11 +58,61 @@ std::vector<NodeFault> node_faults(const NodeSetup& setup) {
   return faults;
 }
 
+// The size that a message of a miniature would have in the model that it stands for.
+size_t full_size(const Simulation::Miniature& miniature, Kind kind, size_t bytes) {
+  const auto scaled = [bytes](size_t header, double scale) {
+    if (bytes <= header) return bytes;
+    return header + static_cast<size_t>(static_cast<double>(bytes - header) * scale);
+  };
+  // Messages up to this size only coordinate, if their kind may also carry values.
+  constexpr size_t kWithoutValues = 64;
+  switch (kind) {
+    case Kind::partial_sum:
+    case Kind::summed_chunk:
+      return scaled(sizeof(uint32_t), miniature.dense_scale);
+    case Kind::chunk_part:
+    case Kind::chunk_mean:
+    case Kind::push:
+      return scaled(sizeof(ChunkHead), miniature.dense_scale);
+    case Kind::propose:
+    case Kind::accept:
+      return bytes <= kWithoutValues ? bytes : scaled(sizeof(PeerHead), miniature.dense_scale);
+    case Kind::mix:
+      return scaled(sizeof(PeerHead), miniature.dense_scale);
+    case Kind::block:
+    case Kind::block_delta:
+    case Kind::block_mean:
+      return scaled(sizeof(GroupHead), miniature.dense_scale);
+    case Kind::table_frame:
+      return scaled(kWithoutValues, miniature.row_scale);
+    default:
+      return bytes;
+  }
+}
+
+// The simulator's heartbeats queue behind the messages of a miniature, which may take minutes.
+void disable_failure_detection(ClusterOptions& cluster) {
+  cluster.on_silence = OnSilence::wait;
+  cluster.heartbeat = seconds(1000);
+  cluster.silence_warn = cluster.silence_limit = seconds(1e6);
+}
+
+bool has_valid_numbers(const Simulation& wanted) {
+  const auto is_time = [](double time) { return time >= 0; };
+  const auto is_factor = [](double factor) { return factor > 0; };
+  return std::ranges::all_of(std::array{wanted.ns_per_example, wanted.latency, wanted.jitter,
+                                        wanted.seconds_per_message, wanted.ns_per_byte.value_or(0),
+                                        wanted.hand_over_seconds},
+                             is_time) &&
+         std::ranges::all_of(std::array{wanted.bytes_per_second, wanted.miniature.dense_scale,
+                                        wanted.miniature.row_scale},
+                             is_factor) &&
+         std::ranges::all_of(wanted.speeds, is_factor);
+}
+
 sim::WorldOptions world_options(const NodeSetup& setup) {
   const Simulation& wanted = setup.config.simulation;
-  if (!(wanted.ns_per_example >= 0 && wanted.latency >= 0 && wanted.jitter >= 0 &&
-        wanted.bytes_per_second > 0) ||
-      !std::ranges::all_of(wanted.speeds, [](double speed) { return speed > 0; })) {
+  if (!has_valid_numbers(wanted)) {
     throw Error("a simulation needs times of 0 or more, and speeds above 0");
   }
   if (wanted.speeds.size() > setup.settings.nodes()) {
@@ -74,6 +129,13 @@ sim::WorldOptions world_options(const NodeSetup& setup) {
   options.network.nic_bytes_per_second = wanted.bytes_per_second;
   // Packing rows, the socket, and merging them, as bench/scaling/simulator_accuracy.py measures.
   if (setup.settings.rotates() || setup.settings.merges()) options.loop_ns_per_byte = 1;
+  options.loop_ns_per_byte = wanted.ns_per_byte.value_or(options.loop_ns_per_byte);
+  options.loop_cost_per_message = nanoseconds(std::llround(1e9 * wanted.seconds_per_message));
+  options.hand_over = nanoseconds(std::llround(1e9 * wanted.hand_over_seconds));
+  if (wanted.miniature.dense_scale != 1 || wanted.miniature.row_scale != 1) {
+    options.modelled_size = std::bind_front(full_size, wanted.miniature);
+  }
+  options.on_departure = wanted.on_message;
   options.computer.spread = wanted.spread;
   options.computer.speeds = wanted.speeds;
   if (wanted.power_cut_at > 0) options.deadline = Instant{seconds(wanted.power_cut_at).ns};
@@ -135,10 +197,16 @@ class Simulator {
 
   Process start_process(NodeId id) {
     const bool restarts = processes_.size() >= setup_.settings.nodes();
+    ClusterOptions cluster = simulated_cluster(setup_.engine(), id, processes_.size() + 1);
+    steps::Tuning tuning;
+    if (const uint32_t values = setup_.config.simulation.miniature.chunk_values) {
+      tuning.chunk_values = values;
+      if (faults_.empty()) disable_failure_detection(cluster);
+    }
     SimulatedNode& process = processes_.emplace_back(
         setup_, work_,
         SimulatedNode::Options{
-            .cluster = simulated_cluster(setup_.engine(), id, processes_.size() + 1),
+            .cluster = std::move(cluster),
             .leave = [this, id] { world_->inject(sim::leave(world_->now(), id)); },
             .counters =
                 [this, id] {
@@ -149,7 +217,8 @@ class Simulator {
                 setup_.config.writes_files ? [this] { return now(); } : std::function<Instant()>(),
             .attachment = {.flags = setup_.flags,
                            .comes_later = restarts,
-                           .before_summary = [this] { report_utilisation(); }}});
+                           .before_summary = [this] { report_utilisation(); },
+                           .steps = tuning}});
     // All nodes share this process's memory, so they could share a replica by mistake. That of a
     // killed process stays allocated, because its program is unwound only at the end.
     for (const auto& worker : process.node().workers())
@@ -263,6 +332,10 @@ Result simulate(const Config& config, const Program& program) {
       runtime::revise_settings(setup, *revised);
     }
   }
+  const Simulation::Miniature& miniature = config.simulation.miniature;
+  Chunking& chunking = setup.settings.config().sync.average.chunking;
+  if (miniature.chunk_values > 0) chunking.values = miniature.chunk_values;
+  if (miniature.window > 0) chunking.window = miniature.window;
   return runtime::Simulator(setup, program.work).run();
 }
 

@@ -49,6 +49,11 @@ struct WorldOptions {
   Duration hand_over = microseconds(1);
   Duration start_spread = milliseconds(1);  // nodes and workers start within this time
 
+  // If it is set, the network and the event loops treat the body of a message as if it had the size
+  // that this returns.
+  std::function<size_t(Kind, size_t body_bytes)> modelled_size;
+  std::function<void(uint64_t bytes)> on_departure;  // of a message; with its frame header
+
   size_t stack_bytes = 256 << 10;  // of each worker
   // Keep the trace (the log of all events) as text, not only as a hash.
   bool record_trace = false;
@@ -218,6 +223,9 @@ class World {
   void push_resume(const Worker& worker, Instant at);
   Instant hand_over(Instant at);  // `at` plus a delay; see WorldOptions::hand_over
   Duration time_for(Duration cost, Worker& worker);  // how long this worker needs for that work
+  size_t modelled_size(Kind kind, const Bytes& body) const {
+    return options_.modelled_size ? options_.modelled_size(kind, body.size()) : body.size();
+  }
 
   // The run.
   void start();

@@ -34,7 +34,7 @@ void World::arrive(uint32_t slot) {
       return;
     }
     record.admitted = true;
-    const Instant at = network_->admit(record.node, record.body.size(), now_);
+    const Instant at = network_->admit(record.node, modelled_size(record.kind, record.body), now_);
     path.last_admitted = std::max(path.last_admitted, at.ns);
     if (at > now_) return push_slot(at, slot);
   }

@@ -46,8 +46,9 @@ void World::handle(NodeId id, uint32_t slot) {
   // The job is over here, or the worker that posted the call may be gone.
   if (state.over || is_stale(record)) return release_slot(slot);
   note(record);
-  const auto cost = static_cast<double>(options_.loop_cost_per_message.ns) +
-                    options_.loop_ns_per_byte * static_cast<double>(record.body.size());
+  const auto cost =
+      static_cast<double>(options_.loop_cost_per_message.ns) +
+      options_.loop_ns_per_byte * static_cast<double>(modelled_size(record.kind, record.body));
   Event event = event_of(record);
   release_slot(slot);
   ++events_;
@@ -123,8 +124,9 @@ void World::carry_out(NodeId id, int64_t cost_ns) {
   Node& state = node(id);
   const double speed = options_.computer.speed(id);
   for (Outbox::Send& send : out_.sends) {
-    const double cost = static_cast<double>(options_.loop_cost_per_message.ns) +
-                        options_.loop_ns_per_byte * static_cast<double>(send.body.size());
+    const double cost =
+        static_cast<double>(options_.loop_cost_per_message.ns) +
+        options_.loop_ns_per_byte * static_cast<double>(modelled_size(send.kind, send.body));
     cost_ns += static_cast<int64_t>(cost / speed);
     transmit(id, send, now_ + Duration{cost_ns});
   }
@@ -181,13 +183,15 @@ void World::depart(uint32_t slot, Instant at) {
   Record& record = records_[slot];
   NodeCounters& counters = node(record.peer).counters;
   const bool is_half_open = network_->link(record.peer, record.node).is_half_open;
-  const auto arrival = network_->depart(record.peer, record.node, record.body.size(), at);
+  const size_t size = modelled_size(record.kind, record.body);
+  const auto arrival = network_->depart(record.peer, record.node, size, at);
   if (!arrival || is_half_open) {
     ++counters.messages_lost;
     return release_slot(slot);
   }
   ++counters.messages_sent;
-  counters.bytes_sent += network_->wire_bytes(record.body.size());
+  counters.bytes_sent += network_->wire_bytes(size);
+  if (options_.on_departure) options_.on_departure(network_->wire_bytes(size));
   record.number = network_->link(record.peer, record.node).generation;
   push_slot(*arrival, slot);
 }

@@ -44,6 +44,17 @@ struct Simulation {
     double at = 0;
   };
 
+  // A *miniature* is a small model that stands for a large one, whose timing can thus be simulated
+  // with little memory. The network and the processors treat each of its values as several.
+  struct Miniature {
+    double dense_scale = 1;  // how many values each value of a replica or a gradient stands for
+    double row_scale = 1;    // the same for the messages of tables
+    // How many values of a replica or a gradient go into one message, and how many such messages of
+    // an averaging scheme may be under way on a link. With 0 they are as in a real run.
+    uint32_t chunk_values = 0;
+    uint32_t window = 0;
+  };
+
   double ns_per_example = 100;  // the computing time that Run::step() adds to the virtual clock
   double latency = 50e-6;
   double jitter = 10e-6;
@@ -56,6 +67,16 @@ struct Simulation {
   // Whether the simulated job writes checkpoints. Real threads write them, so such a simulation is
   // not reproducible unless sync.strict is set.
   bool checkpoints = false;
+
+  // The processor time that a node needs to send or receive a message, and for each of its bytes.
+  // The default of the latter depends on the scheme.
+  double seconds_per_message = 1e-6;
+  std::optional<double> ns_per_byte = {};
+  // The least time to pass a call from a worker to the thread that communicates, or back.
+  double hand_over_seconds = 1e-6;
+  Miniature miniature = {};
+  // Gets the size of every message that a node sends. It must not use the Run.
+  std::function<void(uint64_t bytes)> on_message = {};
 };
 
 // For an application that has job files or a command line of its own, as `hemiola train` does.

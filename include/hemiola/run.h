@@ -265,6 +265,9 @@ class Run {
   bool is_leader();
   // This node's time in seconds, from an arbitrary origin. In simulate() it is the virtual time.
   double now();
+  // In simulate(), lets this worker compute for so many virtual seconds, in addition to
+  // Simulation::ns_per_example. In a real run it does nothing.
+  void spend(double seconds);
 
  private:
   void state_in_place(const std::string& name, std::span<std::byte> bytes);
