@@ -46,7 +46,8 @@ APPLICATION_LAYERS = {
     "job": ["data", "models"],
     "trainer": ["data", "models", "job"],
     "tune": ["data", "models", "job", "trainer"],
-    "cli": ["data", "models", "job", "trainer", "tune"],
+    "whatif": [],
+    "cli": ["data", "models", "job", "trainer", "tune", "whatif"],
 }
 # Where `#include "..."` looks.
 INCLUDE_ROOTS = ("include/", "", "apps/")

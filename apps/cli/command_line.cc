@@ -184,10 +184,15 @@ void add_world(CLI::App& app, Command& command, Raw& raw) {
       ->type_name("SHARE")
       ->check(CLI::Range(0.0, 0.99));
   app.add_option("--cost-per-example", raw.cost,
-                 "time to compute one example (default: as calibrated)")
+                 "time to compute one example (default: as in the job's newest real run)")
       ->type_name("TIME");
-  app.add_option("--calibration", command.calibration, "file written by `hemiola calibrate`")
-      ->type_name("FILE");
+  app.get_option("job")->description(
+      "a job file or a data file to train on; or a recorded run to replay: NAME, NAME/7 or its "
+      "folder");
+  app.footer(
+      "For a recorded run it ranks the schemes by their predicted throughput. It then takes "
+      "--nodes, --bandwidth, --latency and --slow-node, whose defaults come from the run, and "
+      "--json. sync.scheme=S adds a scheme to the ranking.");
 }
 
 void add_data(CLI::App& app, DataSetOptions& options) {
@@ -333,6 +338,25 @@ void take_simulation(Simulation& world, const Raw& raw) {
   for (const std::string& text : raw.restarts) world.restarts.push_back(node_at(text, "--restart"));
 }
 
+// Call this before finish(), which adds flags to the overrides.
+void take_question(Command& command, const Raw& raw, const CLI::App& sim) {
+  whatif::Question& question = command.question;
+  question = {.nodes = raw.nodes, .settings = command.overrides};
+  if (!raw.latency.empty()) question.latency = parse_duration(raw.latency, "--latency").seconds();
+  if (!raw.bandwidth.empty()) {
+    question.bytes_per_second = parse_bandwidth(raw.bandwidth, "--bandwidth");
+  }
+  for (const std::string& text : raw.slow_nodes) {
+    question.slow_nodes.insert(parse_slow_node(text, "--slow-node"));
+  }
+  const std::set<std::string> of_replays = {"job",         "settings",  "--nodes", "--bandwidth",
+                                            "--slow-node", "--latency", "--json"};
+  for (const CLI::Option* option : sim.parse_order()) {
+    const std::string name = option->get_name();
+    if (!of_replays.contains(name)) command.job_only_flags.push_back(name);
+  }
+}
+
 void finish(Command& command, const Raw& raw) {
   if (raw.resume) take_resume(command, *raw.resume);
   const auto override_with = [&](const char* key, const auto& value) {
@@ -359,19 +383,22 @@ void finish(Command& command, const Raw& raw) {
 
 std::optional<std::string> unknown_command(std::string_view word) {
   static constexpr std::string_view kCommands[] = {
-      "train",     "run",     "tune", "join",   "leave",           "sim",
-      "calibrate", "options", "data", "export", "predict",         "inspect",
-      "report",    "compare", "runs", "node",   "membership-store"};
+      "train",  "run",     "tune",    "join",   "leave",   "sim",  "options", "data",
+      "export", "predict", "inspect", "report", "compare", "runs", "node",    "membership-store"};
   if (word.starts_with("-") ||
       std::find(std::begin(kCommands), std::end(kCommands), word) != std::end(kCommands)) {
     return std::nullopt;
   }
+  if (word == "calibrate") {
+    return "hemiola: `calibrate` is no longer needed; train briefly, and `hemiola sim` takes the "
+           "speeds from the record of that run\n";
+  }
   std::string text = "hemiola: unknown command `" + std::string(word) + "`";
-  if (const auto near = nearest_name(word, std::span(kCommands).first(15))) {
+  if (const auto near = nearest_name(word, std::span(kCommands).first(14))) {
     return text + ": did you mean `" + *near + "`?\n";
   }
   return text +
-         "; there are train, run, tune, join, leave, sim, calibrate, options, data, export, "
+         "; there are train, run, tune, join, leave, sim, options, data, export, "
          "predict, inspect, report, compare and runs\n";
 }
 
@@ -461,14 +488,21 @@ std::optional<Stop> check_target(Command& command) {
 
 Verb verb_named(std::string_view name) {
   static constexpr std::pair<std::string_view, Verb> kVerbs[] = {
-      {"train", Verb::train},         {"run", Verb::run},
-      {"tune", Verb::tune},           {"join", Verb::join},
-      {"leave", Verb::leave},         {"sim", Verb::sim},
-      {"calibrate", Verb::calibrate}, {"options", Verb::options},
-      {"data", Verb::data},           {"export", Verb::export_model},
-      {"predict", Verb::predict},     {"inspect", Verb::inspect},
-      {"report", Verb::report},       {"compare", Verb::compare},
-      {"runs", Verb::runs},           {"membership-store", Verb::serve_membership}};
+      {"train", Verb::train},
+      {"run", Verb::run},
+      {"tune", Verb::tune},
+      {"join", Verb::join},
+      {"leave", Verb::leave},
+      {"sim", Verb::sim},
+      {"options", Verb::options},
+      {"data", Verb::data},
+      {"export", Verb::export_model},
+      {"predict", Verb::predict},
+      {"inspect", Verb::inspect},
+      {"report", Verb::report},
+      {"compare", Verb::compare},
+      {"runs", Verb::runs},
+      {"membership-store", Verb::serve_membership}};
   for (const auto& [known, verb] : kVerbs) {
     if (known == name) return verb;
   }
@@ -499,9 +533,8 @@ std::variant<Command, Stop> parse_command_line(int argc, const char* const* argv
   CLI::App* tune = app.add_subcommand("tune", "search for better hyperparameters");
   CLI::App* join = app.add_subcommand("join", "add nodes to a running job");
   CLI::App* leave = app.add_subcommand("leave", "remove nodes from a running job");
-  CLI::App* sim = app.add_subcommand("sim", "train on a simulated cluster, in virtual time");
-  CLI::App* calibrate =
-      app.add_subcommand("calibrate", "measure this machine's speed for the simulator");
+  CLI::App* sim =
+      app.add_subcommand("sim", "simulate a job, or predict a recorded run on other machines");
   CLI::App* options = app.add_subcommand("options", "list the settings of a job");
   CLI::App* data = app.add_subcommand("data", "write an example data set");
   CLI::App* exported = app.add_subcommand("export", "convert a run's model to another format");
@@ -512,7 +545,7 @@ std::variant<Command, Stop> parse_command_line(int argc, const char* const* argv
   CLI::App* listed = app.add_subcommand("runs", "list all runs, or delete some");
   CLI::App* node = app.add_subcommand("node", "")->group("");
   CLI::App* serve_membership = app.add_subcommand("membership-store", "")->group("");
-  for (CLI::App* a : {train, tune, sim, calibrate}) add_run_options(*a, command, raw);
+  for (CLI::App* a : {train, tune, sim}) add_run_options(*a, command, raw);
   add_out(*train, command, "runs/NAME/7, the next number");
   add_out(*sim, command, "runs/NAME/sim/7, the next number");
   for (CLI::App* a : {train, run, tune, sim}) add_events(*a, command);
@@ -532,8 +565,6 @@ std::variant<Command, Stop> parse_command_line(int argc, const char* const* argv
   add_inspect(*inspected, command.inspecting);
   listed->add_option("--delete", command.listing.remove, "delete these runs and their checkpoints")
       ->type_name("NAME/7");
-  calibrate->add_option("--calibration", command.calibration, "the file to write")
-      ->type_name("FILE");
   serve_membership->add_option("path", command.store_socket)->required();
   if (argc == 1) return Stop{2, app.help()};
   if (const auto unknown = unknown_command(argv[1])) return Stop{2, *unknown};
@@ -547,6 +578,7 @@ std::variant<Command, Stop> parse_command_line(int argc, const char* const* argv
   command.verb = verb_named(app.get_subcommands().front()->get_name());
   if (node->parsed() && !command.launching.command.empty()) command.verb = Verb::remote_wrapper;
   if (const auto stop = check_target(command)) return *stop;
+  if (sim->parsed()) take_question(command, raw, *sim);
   finish(command, raw);
   return command;
 }

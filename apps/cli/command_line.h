@@ -16,6 +16,7 @@
 #include "hemiola/config.h"
 #include "hemiola/launch.h"
 #include "job/job_text.h"
+#include "whatif/what_if.h"
 
 namespace hemiola {
 
@@ -26,7 +27,6 @@ enum class Verb : uint8_t {
   train,
   run,
   sim,
-  calibrate,
   tune,
   options,
   data,
@@ -61,9 +61,10 @@ struct Command {
   // simulator's settings. The simulated computing time per example, ns_per_example, is 0 unless the
   // user has given it.
   Config config{.simulation = {.ns_per_example = 0}};
-  // The file in which `calibrate` records the measured time per example, and from which `sim` reads
-  // it.
-  std::string calibration = "runs/calibration.json";
+  // For Verb::sim with a recorded run in place of a job: what is to differ from that run, and the
+  // flags that the user has given although they apply only to jobs.
+  whatif::Question question;
+  std::vector<std::string> job_only_flags;
   Duration tuning_time = seconds(600);  // how long `tune` searches for good settings
   // How to start the nodes. Its `command`, which every node runs, is set for Verb::run and
   // Verb::remote_wrapper. Its `program`, the path of `hemiola`, is empty unless the user has given

@@ -131,7 +131,7 @@ TEST(CommandLine, Words_that_make_no_sense_end_with_status_2_and_a_hint) {
             "hemiola: unknown command `trian`: did you mean `train`?\n");
   EXPECT_EQ(std::get<Stop>(parse({"dance"})).text,
             "hemiola: unknown command `dance`; there are train, run, tune, join, leave, sim, "
-            "calibrate, options, data, export, predict, inspect, report, compare and runs\n");
+            "options, data, export, predict, inspect, report, compare and runs\n");
 }
 
 TEST(CommandLine, Help_and_version_are_no_mistakes) {

@@ -5,12 +5,14 @@
 
 #include <cstdio>
 #include <cstdlib>
+#include <filesystem>
 #include <iostream>
 #include <utility>
 
 #include "cli/command_line.h"
 #include "cli/training_commands.h"
 #include "hemiola/core/text/failure_text.h"
+#include "hemiola/record/record.h"
 #include "hemiola/storage/run_folder.h"
 #include "job/catalogue.h"
 #include "job/job_text.h"
@@ -40,6 +42,15 @@ int print_text(const std::string& text) {
   return 0;
 }
 
+// The folder of the run that the argument of `sim` names, unless it names a file or no run.
+std::optional<std::string> run_named(const std::string& name) {
+  std::error_code ignored;
+  if (std::filesystem::is_regular_file(name, ignored)) return std::nullopt;
+  const std::string folder = resolve_run(name, record::has_record);
+  if (record::has_record(folder) || has_run(folder)) return folder;
+  return std::nullopt;
+}
+
 // The commands that take a job file or a file of data.
 int job_command(const Command& command) {
   std::optional<FileJob> guessed;
@@ -56,14 +67,15 @@ int job_command(const Command& command) {
   const FileJob* file = guessed ? &*guessed : nullptr;
   if (command.verb == Verb::train) return train_command(text, command, file);
   if (command.verb == Verb::tune) return tune_command(text, command, file);
-  return command.verb == Verb::sim ? sim_command(text, command) : calibrate_command(text, command);
+  return sim_command(text, command);
 }
 
 int carry_out(Command& command) {
   switch (command.verb) {
-    case Verb::train:
     case Verb::sim:
-    case Verb::calibrate:
+      if (const auto run = run_named(command.job_file)) return what_if_command(*run, command);
+      return job_command(command);
+    case Verb::train:
     case Verb::tune:
       return job_command(command);
     case Verb::run:

@@ -9,7 +9,7 @@
 #include <filesystem>
 #include <utility>
 
-#include "cli/calibration.h"
+#include "cli/recorded_cost.h"
 #include "hemiola/core/text/failure_text.h"
 #include "hemiola/io/publish.h"
 #include "hemiola/storage/checkpoint_folder.h"
@@ -17,6 +17,7 @@
 #include "job/job_text.h"
 #include "trainer/trainer.h"
 #include "tune/tune.h"
+#include "whatif/what_if_text.h"
 
 namespace hemiola {
 namespace {
@@ -216,45 +217,41 @@ int sim_command(const JobText& text, const Command& command) {
   on_signals(end_at_once);
   print_notices(job, config);
   double& cost = config.simulation.ns_per_example;
-  if (cost == 0) cost = read_calibration(command.calibration, job).value_or(0);
-  const bool guesses = cost == 0;
-  if (guesses) cost = kGuessedNsPerExample;
+  const auto recorded = cost == 0 ? recorded_cost(job, "runs/" + job.engine.name()) : std::nullopt;
+  const bool guesses = cost == 0 && !recorded;
+  if (cost == 0) cost = recorded ? recorded->ns_per_example : kGuessedNsPerExample;
   config.frontend->on_folder = [&](const std::string&, bool) {
     print_settings(job, config);
+    if (recorded) {
+      print(config, fmt::format("an example takes {:.4g} ns, as in {}\n", cost, recorded->run));
+    }
     if (!guesses) return;
     EventStream(config.output)
         .log(Level::warning,
-             fmt::format(
-                 "this machine was not calibrated for such jobs, so an example is taken to cost "
-                 "100 ns; `hemiola calibrate {}` measures it",
-                 command.job_file));
+             fmt::format("no run has measured this job, so an example is taken to cost 100 ns; a "
+                         "short `hemiola train {}{}` with the same model measures it",
+                         command.job_file, job.engine.nodes() > 1 ? " --nodes 2" : ""));
   };
   return exit_code_of([&] { simulate(config, training_program(job)); });
 }
 
-// A short real run, on two nodes if the job has several. It leaves nothing but what it measures.
-int calibrate_command(JobText text, const Command& command) {
-  const Job asked = make_job(text);
-  text.set(fmt::format("cluster.nodes={}", std::min(asked.engine.nodes(), 2U)));
-  text.set("cluster.workers=1");
-  text.set(fmt::format("train.epochs={}", asked.train.epochs == 1 ? 1 : 2));
-  text.set("train.evaluate_every=0");
-  text.set("train.save=false");
-  text.set("checkpoint.every=none");
-  const Job job = make_job(text);
-  const PrivateFolder folder;
-  Config config = config_for(job, command.config);
-  config.folder = folder.path() + "/run";
-  config.output.quiet = std::exchange(config.output.json, false) || config.output.quiet;
-  print_notices(job, config);
-  print_settings(job, config);
-  config.output.quiet = true;  // the run's result would name a folder that is about to be removed
-  if (const int status = train_on_own_nodes(job, config); status != 0) return status;
-  const double ns = ns_per_example_of(config.folder + "/summary.json");
-  write_calibration(command.calibration, job, ns);
-  fmt::print("{}: {:.4g} ns per example, saved in {}\n", calibration_key(job), ns,
-             command.calibration);
-  return 0;
+int what_if_command(const std::string& run, const Command& command) {
+  if (!command.job_only_flags.empty()) {
+    throw Error(
+        fmt::format("{} is for simulating a job file; the replay of a run takes --nodes, "
+                    "--bandwidth, --latency, --slow-node and --json",
+                    command.job_only_flags[0]));
+  }
+  on_signals(end_at_once);
+  const record::RunRecord recorded = record::read_record(run);
+  try {
+    const whatif::Answer answer = whatif::what_if(recorded, command.question);
+    fmt::print("{}", command.config.output.json ? to_text(answer_json(run, answer), 2) + "\n"
+                                                : answer_text(run, answer));
+    return 0;
+  } catch (const Error& error) {
+    throw Error(fmt::format("cannot replay {}: {}", run, error.what()), error.code());
+  }
 }
 
 // A signal ends the search, which then keeps the best settings so far.

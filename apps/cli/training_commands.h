@@ -1,6 +1,6 @@
 // The subcommands of `hemiola` that train, or that control a running job. `sim` trains in the
-// simulator, `calibrate` measures this machine's speed for it, and `tune` searches for good
-// settings. Each returns the program's exit code, or throws Error.
+// simulator or replays a recorded run there, and `tune` searches for good settings. Each returns
+// the program's exit code, or throws Error.
 #pragma once
 
 #include "cli/command_line.h"
@@ -12,9 +12,10 @@ namespace hemiola {
 // a file of data instead of a job file (a file of settings).
 int train_command(JobText text, const Command& command, const FileJob* file);
 int sim_command(const JobText& text, const Command& command);
-int calibrate_command(JobText text, const Command& command);
 int tune_command(const JobText& text, const Command& command, const FileJob* file);
 
+// `hemiola sim RUN`: ranks the schemes for the run in this folder.
+int what_if_command(const std::string& run, const Command& command);
 // `hemiola run`: starts a user's program once per node, and restarts those that fail.
 int run_command(const Command& command);
 // `hemiola node`: trains as one node of a job. The supervisor, which is the process that has

@@ -17,7 +17,7 @@ from ._optional import needed
 
 COPIES = Path("runs/.packed/parquet")  # beside the program's own cached copies of data
 FILE_SETTINGS = ("data.train", "data.valid", "data.test", "--input")
-OUTPUT_OPTIONS = ("--out", "--resume", "--calibration")
+OUTPUT_OPTIONS = ("--out", "--resume")
 MISSING_PARTITION_VALUE = "__HIVE_DEFAULT_PARTITION__"
 
 

@@ -186,17 +186,6 @@ def test_a_setting_may_follow_a_slow_node(hemiola):
     assert len(json.loads(done.stdout)["epochs"]) == 1
 
 
-@pytest.mark.slow
-def test_what_was_calibrated_is_used_by_the_simulator(hemiola):
-    done = hemiola.run("sim", hemiola.job, "--nodes", "2", "--quiet")
-    assert done.returncode == 0 and "hemiola calibrate" in done.stderr
-    done = hemiola.run("calibrate", hemiola.job, "--nodes", "2")
-    assert done.returncode == 0 and "ns per example" in done.stdout, done.stderr
-    assert "summary:" not in done.stdout  # it was in a temporary folder
-    done = hemiola.run("sim", hemiola.job, "--nodes", "2", "--quiet")
-    assert done.returncode == 0 and done.stderr == ""
-
-
 def test_all_settings_are_listed_with_their_effect(hemiola):
     short = hemiola.run("options").stdout
     assert len({line.split()[0] for line in short.splitlines() if line.startswith("  ")}) == 15

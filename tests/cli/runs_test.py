@@ -25,11 +25,11 @@ def learnt(folder):
     return {name: data for name, data in content(folder).items() if name.endswith("safetensors")}
 
 
-OTHERS = [["train", *EXACT], ["train", *EXACT], ["sim", *SIM], ["calibrate", *EXACT]]
+OTHERS = [["train", *EXACT], ["train", *EXACT], ["sim", *SIM], ["sim", *SIM[:2], "--quiet"]]
 
 
 @pytest.mark.parametrize("at_once", [False, True], ids=["one by one", "at once"])
-def test_runs_simulations_and_calibrations_leave_each_other_alone(hemiola, at_once):
+def test_runs_and_simulations_leave_each_other_alone(hemiola, at_once):
     hemiola.train(*EXACT)
     first = hemiola.run_in()
     before = content(first)

@@ -1,0 +1,2 @@
+hemiola_folder(whatif runtime)
+hemiola_rarely_runs(whatif)

@@ -1,0 +1,88 @@
+// What a replay needs to know about a recorded run: how long its steps took on each node, how large
+// its model is, how fast its links were, and which throughput it reached.
+//
+// The beginning and the end of a run are not typical of it. Caches are cold, "diloco" starts with
+// exact steps, and averaging schemes end with an exact mean. So the figures come from the *steady
+// part*, in which about the middle three quarters of the examples were trained.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "hemiola/exact_steps.h"
+#include "hemiola/record/record.h"
+
+namespace hemiola::whatif {
+
+// The name for exact steps, which a program with micro-batches takes unless its scheme averages.
+inline constexpr std::string_view kExact = "exact";
+
+// A synchronisation scheme, and further settings of the section [sync] as "key=value".
+struct Scheme {
+  std::string name;
+  std::vector<std::string> settings = {};
+
+  bool operator==(const Scheme&) const = default;
+  // The number of a worker's steps between two exchanges, such as 8 for "local(8)".
+  uint32_t period() const;
+};
+
+// The speed of one worker. As in the record, a micro-batch counts as a step.
+struct NodeSpeed {
+  double step_seconds = 0;       // the mean, including stalls
+  double optimizer_seconds = 0;  // after the last micro-batch of a batch
+  // Samples of the duration of a step, divided by their mean. There is at least one.
+  std::vector<double> variation = {1};
+};
+
+struct Link {
+  double bytes_per_second = 0;  // of each node, in each direction; 0: no limit
+  double latency = 0;           // one way, in seconds
+};
+
+// Of the whole job, without the time for evaluations and checkpoints.
+struct Throughput {
+  double examples_per_second = 0;
+  double computing_share = 0;  // of the time of all workers
+  double bytes_per_example = 0;
+};
+
+// All tables on the parameter server, taken as one.
+struct TableTraffic {
+  double rows = 0;
+  double dim = 0;
+  double rows_per_step = 0;  // that a worker reads; 0 if the job has no such tables
+};
+
+struct RunProfile {
+  Scheme scheme;
+  // False under "rotate" and "merge", whose messages depend on the data and not only on the model.
+  bool scheme_is_replayable = true;
+  bool ends_on_failure = false;  // cluster.on_loss = "end", under which rows have no backup
+  bool had_fixed_nodes = true;   // no node has failed, left or joined
+
+  uint32_t workers = 1;        // in each node
+  uint32_t micro_batches = 0;  // in a batch; 0 if the program has no loop over micro-batches
+  double examples_per_step = 0;
+  uint64_t dense_values = 0;
+  SumPrecision precision = SumPrecision::fixed64;
+  TableTraffic tables;
+
+  std::vector<NodeSpeed> nodes;  // at least one
+  std::optional<Link> link;      // unknown for a single node; without a limit on one machine
+  Throughput measured;
+  // The processor time of all processes for each byte that they have sent or received, which is an
+  // upper bound on the cost of a byte.
+  std::optional<double> most_ns_per_byte;
+
+  // The node with the median speed; of two, the faster one.
+  const NodeSpeed& typical_node() const;
+};
+
+// Throws Error if the record has too few steps, or shows nothing that a scheme could exchange.
+RunProfile profile_of(const record::RunRecord& run);
+
+}  // namespace hemiola::whatif

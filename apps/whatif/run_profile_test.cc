@@ -1,0 +1,49 @@
+#include "whatif/run_profile.h"
+
+#include <gtest/gtest.h>
+
+#include "whatif/recorded_for_test.h"
+
+namespace hemiola::whatif {
+namespace {
+
+TEST(RunProfile, It_has_the_speeds_and_the_link_of_the_run) {
+  const RunProfile profile = profile_of(recorded(
+      {.nodes = 3, .simulation = {.latency = 2e-3, .bytes_per_second = 2e7, .speeds = {1, 0.5, 1}}},
+      micro_batch_program(20)));
+  EXPECT_EQ(profile.scheme.name, kExact);
+  EXPECT_EQ(profile.micro_batches, kMicroBatches);
+  EXPECT_EQ(profile.dense_values, kValues);
+  EXPECT_EQ(profile.precision, SumPrecision::fixed64);
+  EXPECT_NEAR(profile.examples_per_step, kExamples, 0.01);
+  ASSERT_EQ(profile.nodes.size(), 3U);
+  EXPECT_NEAR(profile.nodes[1].step_seconds, 0.02, 5e-4);
+  EXPECT_NEAR(profile.typical_node().step_seconds, 0.01, 5e-4);
+  EXPECT_NEAR(profile.typical_node().optimizer_seconds, kOptimizerSeconds, 2e-4);
+  EXPECT_NEAR(profile.link.value().latency, 2e-3, 2e-4);
+  EXPECT_NEAR(profile.link.value().bytes_per_second, 2e7, 4e6);
+}
+
+TEST(RunProfile, The_throughput_of_one_node_is_that_of_its_computing) {
+  const RunProfile profile = profile_of(recorded({}, micro_batch_program(20)));
+  const double expected = kMicroBatches * kExamples / (kMicroBatches * 0.01 + kOptimizerSeconds);
+  EXPECT_NEAR(profile.measured.examples_per_second, expected, 0.02 * expected);
+  EXPECT_FALSE(profile.link);
+}
+
+TEST(RunProfile, The_bytes_show_the_precision_of_the_sums) {
+  const auto run = recorded({.nodes = 2}, micro_batch_program(20, SumPrecision::float32));
+  EXPECT_EQ(profile_of(run).precision, SumPrecision::float32);
+}
+
+TEST(RunProfile, A_record_without_steps_or_without_a_model_is_refused) {
+  EXPECT_THROW(profile_of({}), Error);
+  EXPECT_THROW(profile_of(recorded({.nodes = 2}, [](hemiola::Run& run) { run.barrier(); })), Error);
+  const auto only_computes = [](hemiola::Run& run) {
+    for ([[maybe_unused]] const Examples block : run.blocks(100, 1)) run.step();
+  };
+  EXPECT_THROW(profile_of(recorded({.nodes = 2}, only_computes)), Error);
+}
+
+}  // namespace
+}  // namespace hemiola::whatif

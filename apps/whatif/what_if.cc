@@ -1,0 +1,206 @@
+#include "whatif/what_if.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <array>
+#include <cmath>
+
+#include "hemiola/config.h"
+#include "hemiola/error.h"
+
+namespace hemiola::whatif {
+namespace {
+
+// An Ethernet frame of 1,514 bytes carries 1,448 bytes of a TCP stream.
+constexpr double kPayloadShare = 1448.0 / 1514;
+// Schemes whose throughputs differ by less count as equally fast.
+constexpr double kTie = 0.01;
+
+Link default_link() {
+  return {Simulation().bytes_per_second * kPayloadShare, Simulation().latency};
+}
+
+Machines recorded_machines(const RunProfile& profile) {
+  return {profile.nodes, profile.link.value_or(default_link())};
+}
+
+Machines machines_for(const RunProfile& profile, const Question& question) {
+  Machines machines = recorded_machines(profile);
+  const size_t nodes = question.nodes.value_or(machines.nodes.size());
+  if (nodes == 0 || nodes > kMaxNodes) {
+    throw Error(fmt::format("a replay has 1 to {} nodes, not {}; set --nodes", kMaxNodes, nodes));
+  }
+  machines.nodes.resize(nodes, profile.typical_node());
+  for (const auto& [node, times] : question.slow_nodes) {
+    if (node >= nodes) {
+      throw Error(
+          fmt::format("--slow-node names node {}, but the nodes are 0 to {}", node, nodes - 1));
+    }
+    NodeSpeed& speed = machines.nodes[node] = profile.typical_node();
+    speed.step_seconds *= times;
+    speed.optimizer_seconds *= times;
+  }
+  if (question.bytes_per_second) {
+    machines.link.bytes_per_second = *question.bytes_per_second * kPayloadShare;
+  }
+  machines.link.latency = question.latency.value_or(machines.link.latency);
+  return machines;
+}
+
+// Workers that use some rows more than others, or the same row twice, send fewer bytes than the
+// replay's, which choose uniformly. The recorded bytes show by how much.
+double fitted_row_traffic(const RunProfile& profile) {
+  if (profile.dense_values > 0 || !(profile.measured.bytes_per_example > 0)) return 1;
+  const Throughput uniform = replay(profile, profile.scheme, recorded_machines(profile), {});
+  return std::clamp(profile.measured.bytes_per_example / uniform.bytes_per_example, 0.01, 100.0);
+}
+
+// Returns the most probable overhead, given the measured throughput. A run that was limited by its
+// computing or by its link says little about the overhead, and a plain fit would then explain the
+// noise of the measurement with an absurd value. So the misfit is weighed against the distance
+// from the typical overhead of 1.
+double fitted_overhead(const RunProfile& profile, Costs costs) {
+  constexpr double kMeasurementError = 0.02, kSpreadOfMachines = 1;  // of the logarithms
+  constexpr std::array kReplayed = {1.0 / 16, 1.0, 4.0, 32.0};
+  std::array<double, kReplayed.size()> seconds_per_example{};
+  for (size_t i = 0; i < kReplayed.size(); ++i) {
+    costs.overhead = kReplayed[i];
+    seconds_per_example[i] =
+        1 / replay(profile, profile.scheme, recorded_machines(profile), costs).examples_per_second;
+  }
+  const double most = profile.most_ns_per_byte.value_or(HUGE_VAL) / kTypicalNsPerByte;
+  double best = kReplayed[0], least_penalty = HUGE_VAL;
+  for (size_t i = 0; i + 1 < kReplayed.size(); ++i) {
+    for (double overhead = kReplayed[i]; overhead < std::min(kReplayed[i + 1], most);
+         overhead *= 1.02) {
+      const double seconds =
+          std::lerp(seconds_per_example[i], seconds_per_example[i + 1],
+                    (overhead - kReplayed[i]) / (kReplayed[i + 1] - kReplayed[i]));
+      const double penalty =
+          std::hypot(std::log(seconds * profile.measured.examples_per_second) / kMeasurementError,
+                     std::log(overhead) / kSpreadOfMachines);
+      if (penalty >= least_penalty) continue;
+      least_penalty = penalty;
+      best = overhead;
+    }
+  }
+  return best;
+}
+
+// Spells the scheme as the engine does, with its default arguments, and without settings that
+// change nothing. Throws Error if it is invalid,
+// or not for a program of this kind.
+Scheme checked(Scheme scheme, const RunProfile& profile, size_t nodes) {
+  if (scheme.name == kExact && profile.micro_batches > 0 && scheme.settings.empty()) return scheme;
+  if (scheme.name == kExact) {
+    throw Error("the scheme exact is for programs with micro-batches, and has no settings");
+  }
+  if (scheme.name == "merge" || scheme.name == "rotate") {
+    throw Error(
+        fmt::format("{} cannot be replayed, because its messages depend on the data; "
+                    "simulate the job itself with `hemiola sim JOB.toml`",
+                    scheme.name));
+  }
+  std::vector<NamedSetting> written = {{"cluster.nodes", std::to_string(nodes), "--nodes"},
+                                       {"sync.scheme", scheme.name, "the command line"}};
+  const EngineSettings defaults = EngineSettings::parse(written);
+  for (const std::string& setting : scheme.settings) {
+    const size_t equals = setting.find('=');
+    written.push_back({setting.substr(0, equals), setting.substr(equals + 1), "the command line"});
+  }
+  const EngineSettings settings = EngineSettings::parse(written);
+  if (settings.averages() != (profile.dense_values > 0)) {
+    throw Error(fmt::format("{} is a scheme for {}, but this run has trained {}", scheme.name,
+                            settings.averages() ? "replicas" : "tables",
+                            settings.averages() ? "tables" : "a dense model"));
+  }
+  scheme.name = settings.scheme();
+  if (settings.values() == defaults.values()) scheme.settings.clear();
+  return scheme;
+}
+
+// In the order in which they depart from training on one machine, which decides ties.
+std::vector<std::string> usual_schemes(const RunProfile& profile) {
+  if (profile.dense_values == 0) return {"bsp", "ssp(3)", "async"};
+  return {profile.micro_batches > 0 ? std::string(kExact) : "allreduce",
+          "backup_workers",
+          "groups",
+          "gossip",
+          "local(8)",
+          "diloco"};
+}
+
+std::vector<Scheme> requested_schemes(const RunProfile& profile, const Question& question) {
+  constexpr std::string_view kSchemeKey = "sync.scheme=";
+  std::vector<Scheme> schemes;
+  std::vector<std::string> others;
+  for (const std::string& setting : question.settings) {
+    if (!setting.starts_with("sync.") || setting.find('=') == std::string::npos) {
+      throw Error(
+          fmt::format("`{}` cannot be changed in a replay, which takes only settings such "
+                      "as sync.scheme=gossip",
+                      setting));
+    }
+    if (setting.starts_with(kSchemeKey)) {
+      schemes.push_back({setting.substr(kSchemeKey.size())});
+    } else {
+      others.push_back(setting);
+    }
+  }
+  if (schemes.empty() && !others.empty()) schemes.push_back(profile.scheme);
+  for (Scheme& scheme : schemes) {
+    scheme.settings.insert(scheme.settings.end(), others.begin(), others.end());
+  }
+  return schemes;
+}
+
+std::vector<Scheme> candidates_for(const RunProfile& profile, const Question& question,
+                                   size_t nodes) {
+  std::vector<Scheme> candidates;
+  const auto add = [&](const Scheme& scheme) {
+    Scheme candidate = checked(scheme, profile, nodes);
+    if (std::ranges::count(candidates, candidate) == 0) candidates.push_back(std::move(candidate));
+  };
+  for (const std::string& name : usual_schemes(profile)) add({name});
+  if (profile.scheme_is_replayable && profile.scheme.name != "shared") add(profile.scheme);
+  for (const Scheme& scheme : requested_schemes(profile, question)) add(scheme);
+  return candidates;
+}
+
+// Sorts by throughput, except that near ties keep their order.
+void rank(std::vector<Prediction>& predictions) {
+  const auto speed = [](const Prediction& each) { return each.throughput.examples_per_second; };
+  for (auto next = predictions.begin(); next != predictions.end(); ++next) {
+    const double best = speed(*std::ranges::max_element(next, predictions.end(), {}, speed));
+    const auto chosen = std::find_if(next, predictions.end(), [&](const Prediction& each) {
+      return !(speed(each) < (1 - kTie) * best);
+    });
+    std::rotate(next, chosen, chosen + 1);
+  }
+}
+
+}  // namespace
+
+Answer what_if(const record::RunRecord& run, const Question& question) {
+  Answer answer{.question = question, .profile = profile_of(run)};
+  const RunProfile& profile = answer.profile;
+  answer.machines = machines_for(profile, question);
+  const std::vector<Scheme> candidates =
+      candidates_for(profile, question, answer.machines.nodes.size());
+  if (profile.scheme_is_replayable && profile.had_fixed_nodes &&
+      profile.nodes.size() <= kMaxNodes) {
+    if (profile.nodes.size() > 1) {
+      answer.costs.row_traffic = fitted_row_traffic(profile);
+      answer.costs.overhead = fitted_overhead(profile, answer.costs);
+    }
+    answer.replayed = replay(profile, profile.scheme, recorded_machines(profile), answer.costs);
+  }
+  for (const Scheme& scheme : candidates) {
+    answer.ranking.push_back({scheme, replay(profile, scheme, answer.machines, answer.costs)});
+  }
+  rank(answer.ranking);
+  return answer;
+}
+
+}  // namespace hemiola::whatif

@@ -1,0 +1,101 @@
+#include "whatif/what_if.h"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+
+#include "whatif/recorded_for_test.h"
+#include "whatif/what_if_text.h"
+
+namespace hemiola::whatif {
+namespace {
+
+// Four nodes at 200 Mbit/s, one of which is slow, as a question and as a simulation.
+const Question kOtherMachines{
+    .nodes = 4, .bytes_per_second = 25e6, .latency = 1e-3, .slow_nodes = {{2, 2.0}}};
+
+Config on_other_machines(const std::string& scheme, const Answer& answer) {
+  Config config{.nodes = 4,
+                .scheme = scheme == kExact ? "" : scheme,
+                .simulation = {.latency = 1e-3,
+                               .bytes_per_second = answer.machines.link.bytes_per_second,
+                               .speeds = {1, 1, 0.5, 1}}};
+  if (scheme.starts_with("diloco")) config.settings = {"sync.warm_start=0"};
+  return config;
+}
+
+void expect_true_predictions(const Config& base, const std::function<void(Run&)>& program) {
+  const Answer answer = what_if(recorded(base, program), kOtherMachines);
+  ASSERT_GE(answer.ranking.size(), 3U);
+  for (const auto& [scheme, predicted] : answer.ranking) {
+    const Throughput truth =
+        profile_of(recorded(on_other_machines(scheme.name, answer), program)).measured;
+    EXPECT_NEAR(predicted.examples_per_second / truth.examples_per_second, 1, 0.1) << scheme.name;
+    EXPECT_NEAR(predicted.computing_share, truth.computing_share, 0.1) << scheme.name;
+    EXPECT_LE(truth.examples_per_second, 1.1 * answer.ranking[0].throughput.examples_per_second);
+  }
+}
+
+TEST(WhatIf, It_predicts_every_scheme_for_a_program_with_micro_batches) {
+  expect_true_predictions({.nodes = 2}, micro_batch_program(70));
+}
+
+TEST(WhatIf, It_predicts_every_scheme_for_a_program_with_a_replica) {
+  expect_true_predictions({.nodes = 2, .scheme = "allreduce"}, replica_program);
+}
+
+TEST(WhatIf, It_predicts_every_scheme_for_a_program_with_a_table) {
+  expect_true_predictions({.nodes = 2, .scheme = "bsp"}, table_program);
+}
+
+TEST(WhatIf, It_learns_from_the_record_what_messages_cost_the_processor) {
+  const auto on = [](int nodes) {
+    const Simulation slow_processors{.bytes_per_second = 1e12,
+                                     .seconds_per_message = 50e-6,
+                                     .ns_per_byte = 5,
+                                     .hand_over_seconds = 100e-6};
+    return recorded({.nodes = nodes, .simulation = slow_processors}, micro_batch_program(20));
+  };
+  record::RunRecord base = on(2);
+  // On one machine, the time that messages take cannot be blamed on the link.
+  for (record::ProcessRecord& process : base.processes) process.uses_network = false;
+  const Answer answer = what_if(base, {.nodes = 6});
+  const double truth = profile_of(on(6)).measured.examples_per_second;
+  const auto error_with = [&](const Costs& costs) {
+    const Throughput found = replay(answer.profile, {"exact"}, answer.machines, costs);
+    return std::abs(found.examples_per_second / truth - 1);
+  };
+  EXPECT_LT(error_with(answer.costs), 0.15);
+  EXPECT_GT(error_with({}), 0.25);  // the negative control
+}
+
+TEST(WhatIf, Settings_add_a_candidate_and_invalid_questions_are_refused) {
+  const record::RunRecord run = recorded({.nodes = 2}, micro_batch_program(10));
+  const Answer answer = what_if(run, {.settings = {"sync.scheme=local(4)", "sync.compress=bf16"}});
+  const Scheme added{"local(4)", {"sync.compress=bf16"}};
+  EXPECT_EQ(std::ranges::count(answer.ranking, added, &Prediction::scheme), 1);
+  EXPECT_NE(answer_text("job/1", answer).find("local(4) compress=bf16"), std::string::npos);
+  EXPECT_EQ(answer_json("job/1", answer).find("ranking")->array()->size(), answer.ranking.size());
+
+  for (const char* setting : {"sync.scheme=bsp", "sync.scheme=merge", "sync.scheme=gosip",
+                              "sync.compress=bf16", "train.epochs=3", "sync.scheme"}) {
+    EXPECT_THROW(what_if(run, {.settings = {setting}}), Error) << setting;
+  }
+  EXPECT_THROW(what_if(run, {.nodes = 0}), Error);
+  EXPECT_THROW(what_if(run, {.nodes = kMaxNodes + 1}), Error);
+  EXPECT_THROW(what_if(run, {.slow_nodes = {{2, 3.0}}}), Error);
+}
+
+TEST(WhatIf, A_run_of_one_node_or_with_a_failure_is_not_used_to_fit_costs) {
+  const auto program = micro_batch_program(20);
+  const Answer alone = what_if(recorded({}, program), {.nodes = 3});
+  EXPECT_EQ(alone.costs.overhead, 1);
+  EXPECT_GT(alone.ranking.back().throughput.examples_per_second,
+            2 * alone.profile.measured.examples_per_second);
+  const Answer failed =
+      what_if(recorded({.nodes = 3, .simulation = {.kills = {{2, 0.3}}}}, program), {.nodes = 1});
+  EXPECT_FALSE(failed.replayed);
+}
+
+}  // namespace
+}  // namespace hemiola::whatif

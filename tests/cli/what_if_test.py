@@ -1,0 +1,40 @@
+"""`hemiola sim` replays the records of real runs, and takes a job's cost from them."""
+import json
+
+import pytest
+
+TABLES = ["--nodes", "2", "sync.scheme=ssp(2)", "sync.placement=static", "--quiet"]
+
+
+def test_the_schemes_are_ranked_for_a_recorded_run(hemiola):
+    hemiola.train(*TABLES)
+    question = ["--nodes", "3", "--bandwidth", "100Mbit", "--latency", "1ms", "--slow-node", "2:4x"]
+    done = hemiola.run("sim", "job", *question, "sync.scheme=essp(5)", "--json")
+    assert done.returncode == 0 and done.stderr == ""
+    answer = json.loads(done.stdout)
+    assert (answer["run"], answer["nodes"], answer["latency"]) == ("runs/job/1", 3, 1e-3)
+    assert answer["bytes_per_second"] == pytest.approx(100e6 / 8, rel=0.05)
+    assert answer["recorded"]["measured"]["examples_per_second"] > 0
+    schemes = {row["scheme"] for row in answer["ranking"]}
+    assert schemes == {"bsp", "ssp(2)", "ssp(3)", "essp(5)", "async"}
+    assert "time, not quality" in hemiola.run("sim", "runs/job/1").stdout
+    assert not (hemiola.folder / "runs/job/sim").exists()
+
+    assert "--kill" in hemiola.refused("sim", "job/1", "--kill", "1:2s")
+    assert "train.epochs" in hemiola.refused("sim", "job/1", "train.epochs=3")
+    (hemiola.run_in() / "record.json").write_text("{")
+    assert "record.json" in hemiola.refused("sim", "job/1")
+    (hemiola.run_in() / "record.json").unlink()
+    assert "record" in hemiola.refused("sim", "job/1")
+
+
+def test_a_simulated_job_takes_its_cost_from_a_real_run(hemiola):
+    guessed = hemiola.run("sim", hemiola.job)
+    assert guessed.returncode == 0 and "100 ns" in guessed.stderr
+    hemiola.train("--quiet")
+    measured = hemiola.run("sim", hemiola.job)
+    assert measured.returncode == 0 and measured.stderr == "" and "runs/job/1" in measured.stdout
+
+
+def test_calibrate_says_what_has_replaced_it(hemiola):
+    assert "hemiola sim" in hemiola.refused("calibrate", hemiola.job, status=2)
