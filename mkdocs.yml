@@ -85,6 +85,7 @@ nav:
           - In C++: guides/own-programs.md
           - Choosing a scheme: guides/choosing.md
           - The simulator: guides/simulator.md
+          - What if?: guides/what-if.md
       - Train a built-in model:
           - Your data: guides/data.md
           - Using a model: guides/using-a-model.md

@@ -14,6 +14,8 @@ foreach(source ${benches})
     set(folder bench/reproduction)
   elseif(name MATCHES "^(large_table|call_cost)$")  # the Python script of its name drives it
     set(folder bench/tables)
+  elseif(name STREQUAL "what_if_job")  # what_if_accuracy.py drives it
+    set(folder bench/scaling)
   endif()
   set_target_properties(bench_${name} PROPERTIES
     OUTPUT_NAME ${name} RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/${folder})
