@@ -1,6 +1,6 @@
 # Common commands. Everything works without make as well: see CONTRIBUTING.md.
-.PHONY: all test test-all demo docs wheel bench bench-peers format tidy dev asan ubsan tsan fuzz
-.PHONY: swarm sweeps clean
+.PHONY: all test test-all demo picture docs wheel bench bench-peers format tidy dev asan ubsan tsan
+.PHONY: fuzz swarm sweeps clean
 
 all:           # the program, at build/hemiola
 	scripts/setup.sh && scripts/build.sh hemiola
@@ -13,6 +13,10 @@ test-all:      # all tests
 
 demo:          # train knowledge-graph embeddings on WordNet
 	scripts/demo.sh
+
+picture: demo  # make the README's picture from the demo's report
+	scripts/setup.sh --browser
+	scripts/screenshot.py runs/demo/latest docs/img/report.png
 
 docs:          # the documentation site, in build/site
 	scripts/docs.sh

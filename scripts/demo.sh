@@ -1,6 +1,7 @@
 #!/bin/sh
-# Installs what is missing, builds the program, makes a knowledge graph of WordNet, learns it, and
-# asks what was learnt. Arguments go to `hemiola train`.
+# Installs what is missing, builds the program, and trains knowledge graph embeddings of WordNet on
+# three local nodes, of which one is slowed down and another is killed. Then it queries the model
+# and prints the path of the run's report. Arguments go to `hemiola train`.
 set -eu
 cd "$(dirname "$0")/.."
 begin="$(date +%s)"
@@ -12,8 +13,8 @@ stage "2/4 compile the program"
 scripts/build.sh hemiola
 stage "3/4 make a knowledge graph of WordNet"
 build/hemiola data wordnet --out runs/wordnet
-stage "4/4 learn it with two workers"
-build/hemiola train examples/wordnet.toml job.name=demo --workers 2 "$@"
+stage "4/4 train on three nodes: node 2 is four times slower, and node 1 is killed after 3 s"
+build/hemiola train examples/wordnet.toml job.name=demo --nodes 3 --slow-node 2:4x --kill 1:3s "$@"
 
 # Facts that were kept for testing: the model has not seen them.
 ask() {
@@ -25,4 +26,5 @@ ask everest.n.01 instance_hypernym
 ask kenya.n.01 instance_hypernym
 ask passport.n.02 synset_domain_topic_of
 echo
-stage "done"
+stage "done; open the report in a browser:"
+echo "$(cd runs/demo/latest && pwd -P)/report.html"

@@ -21,7 +21,7 @@ timed() {
 }
 timed scripts/demo.sh
 timed scripts/test.sh
-[ -s runs/demo/latest/summary.json ] || { failed=1; echo "FAILED: the demo left no summary"; }
+[ -s runs/demo/latest/report.html ] || { failed=1; echo "FAILED: the demo left no report"; }
 changed="$(git status --porcelain)"
 [ -z "$changed" ] || { failed=1; echo "FAILED: left behind in the tree:" "$changed"; }
 exit $failed

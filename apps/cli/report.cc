@@ -111,7 +111,7 @@ std::vector<std::string> comparison_row(const record::ReportedRun& run) {
   }
   const record::RunFacts& facts = run.record.facts;
   const double seconds = run.record.seconds();
-  const auto loss = facts.final_metrics.find("loss");
+  const auto loss = std::ranges::find(facts.final_metrics, "loss", &Metric::name);
   const record::Bottleneck cause = record::diagnose(run.record).findings[0].cause;
   return {run.name,
           std::string(record::state_of(run)),
@@ -120,7 +120,7 @@ std::vector<std::string> comparison_row(const record::ReportedRun& run) {
           human_seconds(seconds),
           seconds > 0 ? human_count(usage.examples / seconds) : "-",
           human_bytes(static_cast<uint64_t>(std::min(bytes, 1e18))),
-          loss == facts.final_metrics.end() ? "-" : fmt::format("{:.4g}", loss->second),
+          loss == facts.final_metrics.end() ? "-" : fmt::format("{:.4g}", loss->value),
           std::string(record::kBottleneckNames[static_cast<size_t>(cause)])};
 }
 

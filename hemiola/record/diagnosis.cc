@@ -123,6 +123,10 @@ class Examination {
   }
   std::string on_host(uint32_t node) const;
   std::string crowded_host() const;
+  // These schemes send only a part of the model, so the others would be no improvement.
+  bool moves_large_sparse_model() const {
+    return facts_.scheme.starts_with("merge") || facts_.scheme.starts_with("rotate");
+  }
   std::string advice_against_waiting() const;
   std::string advice_against_traffic() const;
   std::string step_evidence() const;
@@ -487,6 +491,8 @@ std::string Examination::advice_against_waiting() const {
     return "With more and smaller micro-batches the others can take over more of a step, and under "
            "the scheme gossip or diloco they need not wait at all.";
   }
+  if (moves_large_sparse_model())
+    return "A node that does little of the work can be removed with `hemiola leave`.";
   if (facts_.scheme.starts_with("async") || facts_.scheme.starts_with("gossip")) {
     return "Smaller blocks shorten the wait at the end of each epoch.";
   }
@@ -496,6 +502,9 @@ std::string Examination::advice_against_waiting() const {
 }
 
 std::string Examination::advice_against_traffic() const {
+  if (moves_large_sparse_model()) {
+    return "Try fewer nodes with more workers each, because threads share the model at no cost.";
+  }
   if (facts_.scheme.starts_with("diloco"))
     return "Try longer rounds, as in the scheme diloco(120).";
   if (facts_.dense_values > 0 && facts_.tables.empty()) {

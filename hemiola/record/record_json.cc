@@ -136,31 +136,33 @@ Json incident_json(const Incident& incident) {
 }
 
 Json facts_json(const RunFacts& facts) {
+  Json::Object final_metrics;
+  for (const Metric& metric : facts.final_metrics)
+    final_metrics.emplace_back(metric.name, metric.value);
   Json::Array tables;
   for (const TableFacts& table : facts.tables) {
     tables.push_back(Json::Object{{"name", table.name}, {"rows", table.rows}, {"dim", table.dim}});
   }
-  return Json::Object{
-      {"id", facts.id},
-      {"job", facts.job},
-      {"model", facts.model},
-      {"scheme", facts.scheme},
-      {"simulated", facts.simulated},
-      {"started_at", facts.started_at},
-      {"generation", facts.generation},
-      {"nodes", facts.nodes},
-      {"state", kStateNames[static_cast<size_t>(facts.state)]},
-      {"failure", facts.failure},
-      {"epochs", facts.epochs},
-      {"rows_lost", facts.rows_lost},
-      {"replicas_lost", facts.replicas_lost},
-      {"final_metrics", Json::Object(facts.final_metrics.begin(), facts.final_metrics.end())},
-      {"micro_batches", facts.micro_batches},
-      {"dense_values", facts.dense_values},
-      {"tables", std::move(tables)},
-      {"settings", Json::Object(facts.settings.begin(), facts.settings.end())},
-      {"written_settings",
-       Json::Array(facts.written_settings.begin(), facts.written_settings.end())}};
+  return Json::Object{{"id", facts.id},
+                      {"job", facts.job},
+                      {"model", facts.model},
+                      {"scheme", facts.scheme},
+                      {"simulated", facts.simulated},
+                      {"started_at", facts.started_at},
+                      {"generation", facts.generation},
+                      {"nodes", facts.nodes},
+                      {"state", kStateNames[static_cast<size_t>(facts.state)]},
+                      {"failure", facts.failure},
+                      {"epochs", facts.epochs},
+                      {"rows_lost", facts.rows_lost},
+                      {"replicas_lost", facts.replicas_lost},
+                      {"final_metrics", std::move(final_metrics)},
+                      {"micro_batches", facts.micro_batches},
+                      {"dense_values", facts.dense_values},
+                      {"tables", std::move(tables)},
+                      {"settings", Json::Object(facts.settings.begin(), facts.settings.end())},
+                      {"written_settings",
+                       Json::Array(facts.written_settings.begin(), facts.written_settings.end())}};
 }
 
 // Reading.
@@ -333,7 +335,7 @@ RunFacts facts_in(const Fields& fields) {
                  .micro_batches = fields.flag("micro_batches"),
                  .dense_values = fields.large_whole("dense_values")};
   for (const auto& [name, value] : fields.entries("final_metrics")) {
-    if (value.number()) facts.final_metrics[name] = *value.number();
+    if (value.number()) facts.final_metrics.push_back({name, *value.number()});
   }
   for (const Json& element : fields.list("tables")) {
     const Fields table = fields.nested(element);

@@ -151,9 +151,10 @@ void RecordFiles::write_result(const Summary& summary) {
     facts.epochs = static_cast<uint32_t>(summary.epochs.size());
     facts.rows_lost = summary.totals.history.rows.lost();
     facts.replicas_lost = summary.replicas_lost();
-    if (summary.final_loss() != 0) facts.final_metrics["loss"] = summary.final_loss();
-    for (const Metric& metric : summary.final_metrics())
-      facts.final_metrics[metric.name] = metric.value;
+    std::vector<Metric> metrics = summary.final_metrics();
+    if (summary.final_loss() != 0) metrics.insert(metrics.begin(), {"loss", summary.final_loss()});
+    metrics.resize(std::min(metrics.size(), record::kMaxMetrics));
+    facts.final_metrics = std::move(metrics);
   });
 }
 

@@ -9,8 +9,9 @@ function curveGroups(run) {
     ({label: metric.name, colour, x: metric.time, y: metric.value, ...more});
   const loss = run.metrics.find(({name}) => name === "loss");
   const running = loss && run.metrics.find(({name}) => name === "running_loss");
-  const isResult = (name) => run.final_metrics.some((metric) => metric.name === name);
-  const rank = ({name}) => (name === "loss" || name === "running_loss" ? 0 : 2 - isResult(name));
+  // The loss comes first, and then the run's results in the order in which they were logged.
+  const order = ["loss", "running_loss", ...run.final_metrics.map(({name}) => name)];
+  const rank = ({name}) => (order.includes(name) ? order.indexOf(name) : order.length);
   const others = run.metrics.filter((metric) => metric !== running);
   return others.sort((a, b) => rank(a) - rank(b)).map((metric) => ({
     title: metric.name,

@@ -23,6 +23,7 @@
 #include <string_view>
 #include <vector>
 
+#include "hemiola/core/metric.h"
 #include "hemiola/core/text/json.h"
 
 namespace hemiola::record {
@@ -215,7 +216,8 @@ struct RunFacts {
   // copies of the model that failed before their latest steps were averaged.
   uint64_t rows_lost = 0;
   uint32_t replicas_lost = 0;
-  std::map<std::string, double> final_metrics;  // including "loss"
+  std::vector<Metric>
+      final_metrics;  // "loss" if there is one, and then the others as they were logged
 
   // The model. With `micro_batches` the program keeps it and takes exact or local steps
   // (exact_steps.h). `dense_values` counts the floats that are summed or averaged as a whole.
