@@ -2,17 +2,18 @@
 //
 // The last message before a worker may continue says little about the reason for its wait, because
 // that message often comes from a node that only passes something on. So every message carries its
-// Cause: the call of a worker that began the chain of events. A message that is sent while a call
-// is handled has that call as its cause, and one that is sent while another message is handled
-// inherits the cause of that message. A call that completes gets the cause in the same way.
+// Cause: the worker's request to the engine (its *call*, such as a barrier or a fetch of rows) that
+// began the chain of events. A message that is sent while a call is handled has that call as its
+// cause, and one that is sent while another message is handled inherits the cause of that message.
+// A call that completes inherits the cause of the event that has completed it.
 //
 // For example, worker A waits at a barrier from time 0. Worker B arrives at time 5 and tells the
 // leader, whose answer reaches A at time 6. The cause is B's call, so A has waited for B from 0 to
 // 5, and has communicated from 5 to 6. If A fetches a row that its owner can send at once, the
 // cause is A's own call, and all of the time is communication.
 //
-// A node whose process was suspended has delayed every chain that goes through it, so it names
-// itself as the cause of those that began before it woke up.
+// A node whose process was suspended has delayed every chain that goes through it, so in chains
+// that began before it woke up, it replaces the cause by its own id and the time of waking.
 #pragma once
 
 #include <functional>
@@ -41,18 +42,18 @@ class MessageTracer final : public EventObserver {
   void before_event(const Event& event, Instant now) override;
   void after_event(std::span<Outbox::Send> sends, std::span<Call* const> completions) override;
 
-  // A timer will fire at this time. If no event comes until long after it, the process was
+  // A timer will fire at this time. If no event comes until 60 ms after that, the process was
   // suspended.
   void expect_timer(Instant when) { timer_due_ = when; }
 
   // These two return what is new since their last call.
   ProcessUsage take_sent() { return std::exchange(sent_, {}); }
   std::vector<Suspension> take_suspensions() { return std::exchange(suspensions_, {}); }
-  // Sets the totals about the links in `process`.
+  // Writes the totals of the incoming links into `process`.
   void describe_links(ProcessRecord& process) const;
 
  private:
-  // Adds up the union of the times in which messages were under way.
+  // Adds up the time in which at least one message was in flight.
   struct Transfers {
     void add(Instant sent, Instant arrived, size_t size);
 

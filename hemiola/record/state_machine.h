@@ -4,14 +4,15 @@
 // changed to the *collectors*. These are the leader, which coordinates the job and writes the file,
 // and the member that would take over from it. A node that becomes a collector, or whose link was
 // broken, gets the whole record again, and the earlier collectors pass on what they have collected.
-// So the part of a failed node is lost only if both collectors fail before they are replaced, and
-// even then the file has what the leader had written.
+// So what a failed node has already sent is lost only if both collectors fail before they are
+// replaced, and even then the file has what the leader had written.
 //
-// No message is acknowledged and nobody waits for one, so recording cannot hold up a job. A later
-// record of a process simply replaces an earlier one, which makes repetitions harmless.
+// No message is acknowledged and nobody waits for one, so recording cannot hold up a job. A message
+// has the complete values of the intervals that it covers, not increments, so a repetition is
+// harmless.
 //
-// The leader also answers the others' questions for its time (shared_clock.h), and notes which
-// nodes have failed, left and joined.
+// The leader also answers the requests by which the others synchronise their clocks
+// (shared_clock.h), and notes which nodes have failed, left and joined.
 #pragma once
 
 #include <functional>
@@ -24,7 +25,7 @@
 
 namespace hemiola::record {
 
-// Sends this node's record to the collectors now. It is done at once.
+// Sends this node's record to the collectors now. The call does not wait for the delivery.
 struct SendRecord : Call {
   SendRecord() : Call(StateMachineId::record) {}
 };
@@ -36,7 +37,7 @@ class RecordStateMachine final : public StateMachine {
  public:
   struct Options {
     NodeId self;
-    // A node sends its record more often while the run is young, but not more often than this.
+    // The time between two sendings at the start of a run. It then grows to about a second.
     Duration shortest_period = milliseconds(50);
     // Called on the leader after each period.
     std::function<void()> on_period = {};
@@ -52,7 +53,7 @@ class RecordStateMachine final : public StateMachine {
  private:
   struct Collector {
     NodeId node;
-    uint64_t instance = 0;    // tells its process from an earlier one
+    uint64_t instance = 0;    // changes when the node is restarted
     bool has_record = false;  // it has got all that this node has sent so far
     bool has_others = false;  // and the records of other processes that this node has
   };
@@ -76,7 +77,7 @@ class RecordStateMachine final : public StateMachine {
   Instant next_sending_;
 
   // About the change of the membership that is under way.
-  std::vector<Member> working_;  // the members when work last began
+  std::vector<Member> working_;  // the members when training last started or resumed
   std::vector<Member> leaving_;  // those that have asked to leave since
   std::optional<Instant> paused_at_;
 };

@@ -33,7 +33,7 @@ class WorkerMeter {
     Key key;
     double seconds = 0;
   };
-  // The first two are what is new since the last take(); the others are totals.
+  // `spans` and `row_reads` are what is new since the last take(); the others are totals.
   struct Reading {
     std::vector<Span> spans;
     ProcessUsage row_reads;
@@ -46,20 +46,23 @@ class WorkerMeter {
   // The first call starts the measurement. Returns the previous activity.
   Activity switch_to(Activity activity, Instant now);
 
-  // The worker is blocked between these two calls. The time up to `cause` counts as waiting for its
-  // node, and the rest as communicating. Returns how long the worker was blocked.
+  // The worker is blocked between these two calls. The time until the causing call was made counts
+  // as waiting for that call's node, and the rest as communicating. Returns how long the worker was
+  // blocked.
   void begin_call(Instant now);
   Duration end_call(Instant now, const std::optional<Cause>& cause);
   // The call has ended without an answer, because the set of nodes changes.
   void abort_call(Instant now);
 
-  // The computing since the previous step, or since one of the next two calls, was one step.
+  // Ends a step, which consists of the computing since the last end_step(), begin_micro_batch() or
+  // forget_step().
   void end_step(size_t examples, Instant now);
-  // A micro-batch begins. The computing since the last one was that of the optimizer, and
-  // `optimizer_steps` whole steps have ended meanwhile. `in_step` micro-batches make up its step.
+  // A micro-batch begins. If `optimizer_steps` whole steps have ended since the previous
+  // micro-batch, the computing in between counts as the optimizer's. `in_step` is the number of
+  // micro-batches in the new one's step.
   void begin_micro_batch(uint64_t optimizer_steps, uint32_t in_step, Instant now);
-  // The computing since the previous step belongs to no step, because a collective operation has
-  // followed it.
+  // Excludes the computing since the previous step from the statistics of steps. It is called at a
+  // collective operation, before which a program may do other work, such as an evaluation.
   void forget_step();
   // How long the worker has computed in its current step.
   Duration computed_in_step(Instant now);
@@ -92,9 +95,10 @@ class WorkerMeter {
   void advance(Instant now);
   void book(Instant begin, Instant end, Activity activity, std::optional<NodeId> cause = {});
   void close_span();
-  // Takes back what take() has counted of the current call, and returns when the call began.
+  // Cancels the time that take() has already reported for the current call, and returns when the
+  // call began.
   Instant withdraw_call();
-  // Ends the current step, and returns its computing time without a stall.
+  // Ends the current step, and returns its computing time minus any stalled time.
   double close_step(StallDetector& detector, double examples);
   void sample_step(double seconds_per_example);
 

@@ -63,7 +63,7 @@ RecordFiles::RecordFiles(const NodeSetup& setup, const Flags& flags, const Decla
       created_at_(recorder.now()),
       next_write_ns_((created_at_ + kFirstWrite).ns),
       facts_(facts_of(setup.engine(), declared)),
-      known_version_(version_of_file()) {
+      known_fingerprint_(fingerprint_of_file()) {
   facts_.id = flags.mark;
   facts_.simulated = unix_time == 0;
   record::RunRecord known{.processes = recorder.processes()};
@@ -74,7 +74,7 @@ RecordFiles::RecordFiles(const NodeSetup& setup, const Flags& flags, const Decla
   for (record::ProcessRecord& process : earlier->processes) recorder.merge(std::move(process));
 }
 
-uint64_t RecordFiles::version_of_file() const {
+uint64_t RecordFiles::fingerprint_of_file() const {
   struct stat status {};
   const std::string path = fmt::format("{}/{}", folder_, record::kRecordFile);
   return ::lstat(path.c_str(), &status) == 0
@@ -85,7 +85,7 @@ uint64_t RecordFiles::version_of_file() const {
 
 std::optional<record::RunRecord> RecordFiles::write_record() {
   facts_.generation = generation_;
-  if (version_of_file() != known_version_) {
+  if (fingerprint_of_file() != known_fingerprint_) {
     const auto other = record_in(folder_);
     if (other && other->facts.generation > facts_.generation) return std::nullopt;
   }
@@ -96,7 +96,7 @@ std::optional<record::RunRecord> RecordFiles::write_record() {
                                   seconds((recorder_.now() - start).seconds() / kWritingShare));
   next_write_ns_ = (start + pause).ns;
   write_file_of_run(folder_, record::kRecordFile, text);
-  known_version_ = version_of_file();
+  known_fingerprint_ = fingerprint_of_file();
   return run;
 }
 

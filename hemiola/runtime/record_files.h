@@ -5,8 +5,9 @@
 // about once a second, so that a run can be watched and a killed one leaves its record. A run never
 // fails because these files cannot be written.
 //
-// A leader that was considered failed may only have been suspended. The file therefore names the
-// version of the set of nodes, and nobody replaces a file that a later leader has written.
+// A leader that was considered failed may only have been suspended. The record therefore contains
+// the *generation*, a number that grows whenever the set of nodes changes, and a leader that finds
+// a higher one in the file does not write.
 #pragma once
 
 #include <atomic>
@@ -27,27 +28,27 @@ namespace hemiola::runtime {
 // Thread-safe.
 class RecordFiles {
  public:
-  // Adds what the folder has about the same run to `recorder`, which must outlive this, as must
-  // `setup`. `unix_time` is now, in seconds since 1970; 0 in a simulation.
+  // If the folder has a record of the same run, as after a resume, this adds it to `recorder`. That
+  // and `setup` must outlive this. `unix_time` is now, in seconds since 1970; 0 in a simulation.
   RecordFiles(const NodeSetup& setup, const Flags& flags, const Declarations& declared,
               record::NodeRecorder& recorder, double unix_time);
 
   void set_generation(Generation generation) { generation_ = generation.value; }
   // Starts to write the record if it is due. It does not block.
   void write_soon();
-  // These write both files, emit ReportWritten, and end the writing.
+  // These write both files, emit ReportWritten, and disable further writes.
   void write_result(const Summary& summary);
   void write_failure(const std::string& reason);
-  // Ends the writing. Afterwards this no longer uses the recorder's clock.
+  // Disables further writes. Afterwards this no longer uses the recorder's clock.
   void close();
 
  private:
-  // Returns the record, unless a later leader has taken over. Throws Error. REQUIRES: mutex_ is
-  // held.
+  // Writes the record and returns it, or returns nullopt if a later leader has taken over. Throws
+  // Error. REQUIRES: mutex_ is held.
   std::optional<record::RunRecord> write_record();
   void write_last(const std::function<void(record::RunFacts&)>& describe_end);
   // A number that changes whenever record.json is replaced.
-  uint64_t version_of_file() const;
+  uint64_t fingerprint_of_file() const;
 
   EventStream& events_;
   record::NodeRecorder& recorder_;
@@ -58,7 +59,7 @@ class RecordFiles {
 
   std::mutex mutex_;  // guards the files, and the following
   record::RunFacts facts_;
-  uint64_t known_version_ = 0;  // of record.json, when this node last read or wrote it
+  uint64_t known_fingerprint_ = 0;  // of record.json, when this node last read or wrote it
   bool has_ended_ = false;
 
   Background background_{1, 0};  // last, so that its work ends first

@@ -56,7 +56,7 @@ struct WorkerUsage {
   std::array<double, kActivityNames.size()> seconds{};  // by Activity
   double examples = 0;
   double steps = 0;  // a micro-batch counts as one
-  // By node: the part of the time spent `waiting` that it caused. An Interval keeps only the
+  // The time spent `waiting`, by the node that was waited for. An Interval keeps only the
   // largest parts; the complete sums are in ProcessRecord::peers.
   std::map<uint32_t, double> waited_for;
 
@@ -76,7 +76,7 @@ struct ProcessUsage {
   double rows_local = 0;    // this node stores it
   double rows_cached = 0;   // a copy was fresh enough
   double rows_fetched = 0;  // the worker had to wait for it
-  // Their quotient is the mean age of the parameters that were used, in steps.
+  // staleness_sum / staleness_count is the mean age of the parameters that were used, in steps.
   double staleness_sum = 0;
   double staleness_count = 0;
 
@@ -101,35 +101,36 @@ struct Interval {
   void add(const Interval& other);
 };
 
-// What a process has noted about another node. That may be its own node, if it has several workers.
+// What a process has noted about one node. Its own node occurs if its workers wait for each other.
 struct Peer {
   double waited_seconds = 0;  // for that node, summed over this process's workers
   double bytes_received = 0;
   double messages_received = 0;
   double latency = 0;  // the shortest time that a message has taken
-  // The time during which large messages were under way, without the latency, and their size. The
-  // quotient is the rate that the link delivers.
+  // The time during which messages of at least 1 KB were under way, without the latency, and their
+  // size. transfer_bytes / transfer_seconds is the rate that the link delivers.
   double transfer_seconds = 0;
   double transfer_bytes = 0;
 
   void add(const Peer& other);
 };
 
-// How long the computing took in the steps of a process, without stalls and calls of the engine.
+// How long the computing took in the steps of a process, without calls of the engine. The totals
+// exclude stalls, and the samples include them.
 struct StepTimes {
   double examples = 0;
   double seconds = 0;
-  // The seconds per example of up to 64 steps that are spread evenly over the run, stalls included.
+  // The seconds per example of up to 64 steps that are spread evenly over the run.
   std::vector<double> samples;
   // Only for loops over micro-batches, as in PyTorch: the number of whole steps, and the computing
   // between the last micro-batch of one and the first of the next, which is mostly the optimizer.
   double optimizer_steps = 0;
   double optimizer_seconds = 0;
-  double micro_batches_per_step = 0;  // in the whole job; the largest number
+  double micro_batches_per_step = 0;  // on all nodes together; the maximum of any step
   double stalls = 0;                  // their number
   double longest_stall = 0;
 
-  // Keeps its own samples if it has any.
+  // Adds the totals. It takes the samples of `other` only if it has none.
   void add(const StepTimes& other);
 };
 
@@ -164,7 +165,8 @@ struct ProcessRecord {
   uint32_t processes = 1;
   double last_began = 0;
 
-  // intervals[i] begins at (first_interval + i) * interval_seconds, which is a power of two.
+  // intervals[i] begins at (first_interval + i) * interval_seconds. That length is 2^k for a whole
+  // k, which may be negative.
   double interval_seconds = 0;
   uint32_t first_interval = 0;
   std::vector<Interval> intervals;
@@ -212,15 +214,17 @@ struct RunFacts {
   State state = State::running;
   std::string failure;  // why it has failed
   uint32_t epochs = 0;  // complete ones
-  // Known when the run has ended: the rows of tables that have lost updates, and the workers' own
-  // copies of the model that failed before their latest steps were averaged.
+  // These are known when the run has ended. The first counts rows of tables that have lost updates.
+  // The second counts replicas (workers' own copies of the model) whose node failed before their
+  // latest steps were averaged.
   uint64_t rows_lost = 0;
   uint32_t replicas_lost = 0;
   std::vector<Metric>
       final_metrics;  // "loss" if there is one, and then the others as they were logged
 
-  // The model. With `micro_batches` the program keeps it and takes exact or local steps
-  // (exact_steps.h). `dense_values` counts the floats that are summed or averaged as a whole.
+  // `micro_batches` is true if the program owns the model and trains it through ExactSteps
+  // (exact_steps.h), as PyTorch jobs do. `dense_values` counts the floats that are summed or
+  // averaged as a whole.
   bool micro_batches = false;
   uint64_t dense_values = 0;
   std::vector<TableFacts> tables;  // on the parameter server
