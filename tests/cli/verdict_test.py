@@ -28,7 +28,8 @@ def verdict(hemiola):
 
 
 def test_a_slow_node_is_named_and_a_killed_one_is_in_the_record(hemiola):
-    done = hemiola.train(*SLEEPING, "--slow-node=2:6x", "--kill=1:300ms", "train.epochs=2")
+    done = hemiola.train(*SLEEPING, "--slow-node=2:6x", "--kill=1:300ms", "train.epochs=2",
+                         "sync.placement=static")  # reads are not counted while rows rotate
     assert verdict(hemiola) == ("slow_node", 2)
     assert "\nreport:  runs/job/1/report.html\n" in done.stdout
     record = record_of(hemiola)
