@@ -296,13 +296,14 @@ class Supervisor {
       return print_notice(p.end_sentence() + "; the job was over by then");
     }
     const bool lost = p.killed() || p.ended_as(kFencedStatus);
-    const bool others_continue = lost || (p.ended_as(kAloneStatus) && any_running());
+    // If the last member ends with an error of its own, the job has failed and is not tried again.
+    const bool was_last = p.ended_as(kAloneStatus) && config_.survives() && no_member_runs();
     if (config_.survives() && !is_ending() &&
-        (others_continue ? no_member_runs() : p.reported(ErrorCode::state_lost))) {
+        (lost ? no_member_runs() : p.reported(ErrorCode::state_lost))) {
       print_notice(p.end_sentence());
       return abandon_attempt();
     }
-    const bool may_continue = config_.survives() && !deadline_ && any_running();
+    const bool may_continue = config_.survives() && !deadline_ && any_running() && !was_last;
     if (may_continue && lost) return replace(p);
     // A node that fails to join, or is refused, does not end the job. If the job itself has failed,
     // the other nodes will end by themselves.

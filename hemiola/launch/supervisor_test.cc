@@ -174,6 +174,17 @@ TEST_F(Supervise, A_job_that_loses_its_state_is_restarted_a_few_times) {
   EXPECT_EQ(checkpoint_searches_, 3);
 }
 
+// Whether some other process still runs at that moment is a matter of chance.
+TEST_F(Supervise, An_error_in_the_last_member_fails_the_job_although_another_process_runs) {
+  prepare("alone", {kAloneStatus, ErrorCode::job_failed, "any words"});
+  EXPECT_EQ(run_built_in(R"(
+    if mkdir first 2>/dev/null; then await replaced; send alone; exit 5; fi
+    if mkdir second 2>/dev/null; then kill -KILL $$; fi
+    touch replaced; exec sleep 1000)"),
+            kFailedStatus);
+  EXPECT_EQ(checkpoint_searches_, 0);
+}
+
 TEST_F(Supervise, The_children_of_a_script_end_with_it) {
   config_.cluster.nodes = 1;
   // The child holds the lock for as long as it lives.
