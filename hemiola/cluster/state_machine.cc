@@ -334,8 +334,7 @@ void ClusterStateMachine::on_message(const Envelope& message, Instant now, Outbo
       calls_.on_blocks_done(*done);
       if (coordinates()) coordinator_->on_blocks_done(*done);
     }
-  } else if (message.from == leader() || (phase_ == Phase::joining && message.kind == Kind::end)) {
-    // A joining node accepts an End from anybody, because it may not know the leader yet.
+  } else if (message.from == leader() || (message.kind == Kind::end && may_end(message.from))) {
     valid = on_leader_message(message, now, out);
   }
   if (!valid) {
@@ -363,7 +362,7 @@ bool ClusterStateMachine::on_leader_message(const Envelope& message, Instant now
     }
     case Kind::end: {
       const auto end = End::decode(message.body);
-      if (end) on_end(*end, out);
+      if (end) on_end(*end, message.from, out);
       return end.has_value();
     }
     case Kind::give_block: {

@@ -186,7 +186,8 @@ class ClusterStateMachine : public StateMachine {
   void report_load_failure(Instant now, Outbox& out);
   bool others_can_continue() const;
   JobOver outcome_of(const Failed& cause, bool others_continue) const;
-  void on_end(const End& end, Outbox& out);
+  bool may_end(NodeId sender) const;
+  void on_end(const End& end, NodeId sender, Outbox& out);
   void on_leave_requested(const LeaveAsked& request, Outbox& out);
   void send_leave_request(Outbox& out);
   void end_after_leaving(Outbox& out);

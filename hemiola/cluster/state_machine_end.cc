@@ -90,13 +90,21 @@ void ClusterStateMachine::end_after_leaving(Outbox& out) {
   end_with(std::move(outcome), out);
 }
 
-void ClusterStateMachine::on_end(const End& end, Outbox& out) {
+// Whether to accept an End from a node that is not the leader. A joining node may not know the
+// leader yet. And a member that takes over from a failed leader may find that too few nodes are
+// left, and then ends the job before any membership has made it the leader.
+bool ClusterStateMachine::may_end(NodeId sender) const {
+  return phase_ == Phase::joining ||
+         (options_.membership_storage == MembershipStorage::store && membership_.has(sender));
+}
+
+void ClusterStateMachine::on_end(const End& end, NodeId sender, Outbox& out) {
   if (end.instance != 0 && end.instance != options_.instance) return;  // for an earlier process
   if (end.instance != 0) {
     return end_with(
         {.reason = name_of(leader()) + " refused this node: " + end.reason, .code = end.code}, out);
   }
-  if (!coordinates()) out.send(leader(), Kind::finished, Finished{kNoWorker}.encode());
+  if (sender != options_.self) out.send(sender, Kind::finished, Finished{kNoWorker}.encode());
   end_with({.ok = end.ok, .reason = end.reason, .early = end.early, .code = end.code}, out);
 }
 

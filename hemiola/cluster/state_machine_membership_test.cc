@@ -235,6 +235,21 @@ TEST_F(InTheMembership,
   EXPECT_EQ(exit_status(*end_of(out_)), kAgainStatus);
 }
 
+TEST_F(InTheMembership, The_successor_of_a_failed_leader_may_end_the_job) {
+  be(2);
+  link({0, 1});
+  on(PeerLost{NodeId{0}, "it has closed the connection"});
+  End end;
+  end.reason = "too few nodes are left";
+  end.early = true;
+  say(1, Kind::end, end.encode());
+  ASSERT_NE(end_of(out_), nullptr);
+  EXPECT_EQ(end_of(out_)->reason, end.reason);
+  EXPECT_EQ(exit_status(*end_of(out_)), kAgainStatus);
+  EXPECT_EQ(out_.sends.back().kind, Kind::finished);
+  EXPECT_EQ(out_.sends.back().to, NodeId{1});
+}
+
 TEST_F(InTheMembership, A_node_that_is_preempted_does_not_wait_long_for_a_quorum) {
   be(1);
   link({0, 2});
