@@ -14,8 +14,11 @@ namespace {
 
 // A node's speed means nothing before it has taken this many steps.
 constexpr double kFewestSteps = 5;
-constexpr double kSlowSpeed = 0.6;  // relative to the median of the others
+// Speeds relative to the median of the others. The second counts only if they wait much for the
+// node.
+constexpr double kSlowSpeed = 0.6, kReducedSpeed = 0.8;
 // The following are shares of the time.
+constexpr double kMuchWaitingForNode = 0.15;
 constexpr double kMuchStalling = 0.1;
 constexpr double kBlockedByLink = 0.2, kBusyLink = 0.15;
 constexpr double kMuchBlocking = 0.35;
@@ -102,6 +105,8 @@ class Examination {
   void examine_stalls();
   void examine_blocking();
   void examine_other_work();
+  Finding slow_node(uint32_t id, double speed) const;
+  Finding slow_between_steps(uint32_t id) const;
   std::vector<Link> links_with_data() const;
   std::optional<Finding> thin_link(double blocked) const;
   std::optional<Finding> long_latency(double blocked) const;
@@ -112,6 +117,9 @@ class Examination {
 
   // The seconds that a node needs for as much work as an average node does in a step.
   double cost_of_step(const NodeTotals& node) const;
+  // For each node, 1 / cost_of(its totals), relative to the median of the other nodes.
+  template <class Cost>
+  std::map<uint32_t, double> relative_speeds(const Cost& cost_of) const;
   // The share of all workers' time in which they were blocked, apart from what accused nodes cause.
   double unexplained_blocking() const;
   double share_of_job(double seconds) const {
@@ -129,6 +137,7 @@ class Examination {
   }
   std::string advice_against_waiting() const;
   std::string advice_against_traffic() const;
+  std::string advice_against_hot_row() const;
   std::string step_evidence() const;
 
   const RunRecord& record_;
@@ -152,37 +161,37 @@ std::string Examination::on_host(uint32_t node) const {
   return std::ranges::any_of(job_.nodes, is_elsewhere) ? " on " + shown(host) : "";
 }
 
-void Examination::examine_speeds() {
-  std::map<uint32_t, double> costs;
+template <class Cost>
+std::map<uint32_t, double> Examination::relative_speeds(const Cost& cost_of) const {
+  std::map<uint32_t, double> speeds, relative;
   for (const auto& [id, node] : job_.nodes) {
-    if (node.usage.steps >= kFewestSteps && cost_of_step(node) > 0) costs[id] = cost_of_step(node);
+    if (node.usage.steps >= kFewestSteps && cost_of(node) > 0) speeds[id] = 1 / cost_of(node);
   }
-  std::vector<std::pair<double, uint32_t>> slow;  // relative speed, and node
-  for (const auto& [id, cost] : costs) {
+  for (const auto& [id, speed] : speeds) {
     std::vector<double> speeds_of_others;
-    for (const auto& [other, others_cost] : costs) {
-      if (other != id) speeds_of_others.push_back(1 / others_cost);
+    for (const auto& [other, others_speed] : speeds) {
+      if (other != id) speeds_of_others.push_back(others_speed);
     }
-    const double speed = quotient(1 / cost, median_of(std::move(speeds_of_others)));
-    if (speed > 0 && speed < kSlowSpeed) slow.emplace_back(speed, id);
+    if (!speeds_of_others.empty()) relative[id] = speed / median_of(std::move(speeds_of_others));
+  }
+  return relative;
+}
+
+void Examination::examine_speeds() {
+  std::vector<std::pair<double, uint32_t>> slow;  // relative speed, and node
+  for (const auto& [id, speed] : relative_speeds([&](auto& node) { return cost_of_step(node); })) {
+    if (speed < kSlowSpeed ||
+        (speed < kReducedSpeed && job_.waiting_caused_by(id) >= kMuchWaitingForNode)) {
+      slow.emplace_back(speed, id);
+    }
   }
   if (slow.empty()) return;
   std::ranges::sort(slow);
   const auto [speed, slowest] = slow[0];
-  const NodeTotals& node = job_.nodes.at(slowest);
-  const double waiting = job_.waiting_caused_by(slowest);
-  Finding finding{.cause = Bottleneck::slow_node, .node = slowest};
-  finding.sentence = fmt::format(
-      "Node {}{} was slow: it did {} of the work, and the others waited {} of their time for it.",
-      slowest, on_host(slowest), percent(quotient(node.usage.examples, all_.usage.examples)),
-      percent(waiting));
-  finding.evidence.push_back(fmt::format(
-      "It needed {:.1f} times as long as a typical node for the same work.", 1 / speed));
-  const double equal_share = quotient(node.usage.total_seconds(), all_.usage.total_seconds());
-  finding.evidence.push_back(
-      node.usage.examples > 0.9 * equal_share * all_.usage.examples
-          ? "It was nevertheless given as much work as the others."
-          : fmt::format("An equal share of the work would have been {}.", percent(equal_share)));
+  auto speeds_at_examples = relative_speeds(
+      [](auto& node) { return quotient(node.step_times.seconds, node.step_times.examples); });
+  Finding finding = speeds_at_examples[slowest] >= kReducedSpeed ? slow_between_steps(slowest)
+                                                                 : slow_node(slowest, speed);
   std::vector<uint32_t> others;
   for (const auto& [its_speed, id] : slow) {
     const double computing = job_.nodes.at(id).usage[Activity::computing];
@@ -192,11 +201,57 @@ void Examination::examine_speeds() {
   }
   if (!others.empty())
     finding.evidence.push_back(fmt::format("Also slow: {}.", nodes_text(others)));
-  finding.advice = waiting < 0.1
+  findings_.push_back(std::move(finding));
+}
+
+Finding Examination::slow_node(uint32_t id, double speed) const {
+  const NodeTotals& node = job_.nodes.at(id);
+  const double waiting = job_.waiting_caused_by(id);
+  const double share = quotient(node.usage.examples, all_.usage.examples);
+  const double equal_share = quotient(node.usage.total_seconds(), all_.usage.total_seconds());
+  const std::string slowness =
+      fmt::format("needed {:.1f} times as long as a typical node for the same work", 1 / speed);
+  const bool did_less = share <= 0.9 * equal_share;
+  Finding finding{.cause = Bottleneck::slow_node, .node = id};
+  finding.sentence = fmt::format(
+      "Node {}{} was slow: it {}, and the others waited {} of their time for it.", id, on_host(id),
+      did_less ? fmt::format("did {} of the work", percent(share)) : slowness, percent(waiting));
+  if (did_less) {
+    finding.evidence = {
+        fmt::format("It {}.", slowness),
+        fmt::format("An equal share of the work would have been {}.", percent(equal_share))};
+  } else {
+    finding.evidence = {"It was nevertheless given as much work as the others."};
+  }
+  finding.advice = waiting < 0.1 && did_less
                        ? "The node still contributes, because it was given less work. For more "
                          "speed, look for other load on its machine, or replace it."
                        : "Look for other load on its machine. " + advice_against_waiting();
-  findings_.push_back(std::move(finding));
+  return finding;
+}
+
+// The node's micro-batches are as fast as those of the others, so its machine is not to blame.
+Finding Examination::slow_between_steps(uint32_t id) const {
+  const auto per_step = [](const NodeTotals& node) {
+    return quotient(node.step_times.optimizer_seconds, node.step_times.optimizer_steps);
+  };
+  std::vector<double> of_others;
+  for (const auto& [other, node] : job_.nodes) {
+    if (other != id) of_others.push_back(per_step(node));
+  }
+  return {
+      .cause = Bottleneck::uneven_work,
+      .node = id,
+      .sentence = fmt::format("Node {}{} had more to do between the steps than the others, "
+                              "which waited {} of their time for it.",
+                              id, on_host(id), percent(job_.waiting_caused_by(id))),
+      .evidence = {fmt::format("Its micro-batches were not slow, but it computed for {} between "
+                               "two steps, and a typical node for {}.",
+                               human_seconds(per_step(job_.nodes.at(id))),
+                               human_seconds(median_of(std::move(of_others))))},
+      .advice =
+          "Look for work that only this node does after a step, such as logging or "
+          "saving, and do it less often or in the background."};
 }
 
 void Examination::examine_stalls() {
@@ -255,11 +310,14 @@ void Examination::examine_blocking() {
   if (blocked < kBlockedByLink) return;
   std::optional<Finding> finding = thin_link(blocked);
   if (!finding) finding = long_latency(blocked);
-  if (!finding) finding = hot_row(blocked);
-  if (!finding && blocked >= kMuchBlocking) finding = small_or_uneven_steps(blocked);
-  if (!finding) return;
-  finding->cost = blocked;
-  findings_.push_back(std::move(*finding));
+  const auto add = [&](Finding found) {
+    found.cost = blocked;
+    findings_.push_back(std::move(found));
+  };
+  if (finding) return add(*finding);
+  // Without its hot row, a step may still wait for other rows, so both findings can apply.
+  if (const std::optional<Finding> row = hot_row(blocked)) add(*row);
+  if (blocked >= kMuchBlocking) add(small_or_uneven_steps(blocked));
 }
 
 std::vector<Link> Examination::links_with_data() const {
@@ -316,7 +374,10 @@ std::optional<Finding> Examination::thin_link(double blocked) const {
                   rate_text(worst.bytes_per_second), links.size(), slow.size(),
                   slow.size() == 1 ? "was" : "were"),
       step_evidence()};
-  finding.advice = advice_against_traffic();
+  const bool is_one_link = all_touch(worst.from) || all_touch(worst.to);
+  finding.advice = is_one_link && job_.nodes.size() > 2
+                       ? "Check that link and the other traffic on it. " + advice_against_traffic()
+                       : advice_against_traffic();
   return finding;
 }
 
@@ -355,17 +416,14 @@ std::optional<Finding> Examination::hot_row(double blocked) const {
   const auto& [row, seconds] =
       *std::ranges::max_element(rows, {}, [](auto& e) { return e.second; });
   if (share_of_job(seconds) < kHotRowShare * blocked) return std::nullopt;
-  return Finding{
-      .cause = Bottleneck::hot_row,
-      .sentence = fmt::format("Row {} of the table {} was hot: the workers spent {} of their time "
-                              "fetching rows, and that row accounts for {} of it.",
-                              static_cast<int64_t>(row.second), shown(row.first),
-                              percent(share_of_job(fetching)), percent(seconds / fetching)),
-      .evidence = {step_evidence()},
-      .advice =
-          "Keep a copy of the most used rows on every node with sync.placement=nups, and allow "
-          "some staleness, as with the scheme ssp(3). If the row stands for a missing value or for "
-          "padding, leave it out of the data."};
+  return Finding{.cause = Bottleneck::hot_row,
+                 .sentence = fmt::format(
+                     "Row {} of the table {} was hot: the workers spent {} of their time "
+                     "fetching rows, and {} of the reads that they waited for were of that row.",
+                     static_cast<int64_t>(row.second), shown(row.first),
+                     percent(share_of_job(fetching)), percent(seconds / fetching)),
+                 .evidence = {step_evidence()},
+                 .advice = advice_against_hot_row()};
 }
 
 // A node causes most of the waiting, although its steps are as fast as those of the others.
@@ -451,7 +509,13 @@ Finding Examination::healthy() const {
                                     percent(all_.share(Activity::waiting))),
                         step_evidence()};
   }
-  if (working > 0.8) finding.advice = "More workers, or faster ones, should shorten the run.";
+  if (working > 0.8) {
+    finding.advice = "More workers, or faster ones, should shorten the run.";
+  } else if (all_.blocked_share() >= kBlockedByLink) {
+    finding.advice = all_.share(Activity::waiting) > all_.share(Activity::communicating)
+                         ? advice_against_waiting()
+                         : advice_against_traffic();
+  }
   return finding;
 }
 
@@ -489,7 +553,7 @@ std::string Examination::crowded_host() const {
 std::string Examination::advice_against_waiting() const {
   if (facts_.scheme == "exact") {
     return "With more and smaller micro-batches the others can take over more of a step, and under "
-           "the scheme gossip or diloco they need not wait at all.";
+           "the scheme gossip or diloco they wait only at the end of an epoch.";
   }
   if (moves_large_sparse_model())
     return "A node that does little of the work can be removed with `hemiola leave`.";
@@ -512,8 +576,26 @@ std::string Examination::advice_against_traffic() const {
            "wait "
            "for them.";
   }
+  if (facts_.scheme.starts_with("async"))
+    return "Try more examples in each step, or prefetch the rows of the next step.";
   return "Try more examples in each step, prefetch the rows of the next step, or allow more "
          "staleness, as with the scheme async.";
+}
+
+std::string Examination::advice_against_hot_row() const {
+  std::string advice =
+      "If the row stands for a missing value or for padding, leave it out of the data.";
+  if (facts_.scheme.starts_with("bsp")) {
+    advice += " Under the scheme ssp(3), a cached copy of it would be good for several steps.";
+  } else if (facts_.scheme.starts_with("ssp")) {
+    advice += " Under a larger staleness bound, a cached copy of it would be good for more steps.";
+  }
+  if (facts_.scheme.find("placement=relocate") != std::string::npos) {
+    advice +=
+        " With sync.placement=nups it would be copied to every node, instead of moving back "
+        "and forth.";
+  }
+  return advice;
 }
 
 std::string cost_of_failures(const RunFacts& facts) {

@@ -22,8 +22,25 @@ TEST(Diagnosis, Names_a_slow_node_and_its_host) {
   run.processes[2].step_times.seconds *= 3;
   run.processes[0].peers[2].waited_seconds = 6;
   EXPECT_EQ(diagnose(run).findings[0].sentence,
-            "Node 2 on `attic` was slow: it did 33 % of the work, and the others waited 3 % of "
-            "their time for it.");
+            "Node 2 on `attic` was slow: it needed 3.0 times as long as a typical node for the "
+            "same work, and the others waited 3 % of their time for it.");
+}
+
+TEST(Diagnosis, A_slightly_slow_node_is_named_only_if_the_others_wait_much_for_it) {
+  RunRecord run = three_equal_nodes();
+  run.processes[2].step_times.seconds *= 1.5;
+  EXPECT_EQ(diagnose(run).findings[0].cause, Bottleneck::none);
+  run.processes[0].peers[2].waited_seconds = run.processes[1].peers[2].waited_seconds = 25;
+  EXPECT_EQ(diagnose(run).findings[0].cause, Bottleneck::slow_node);
+}
+
+TEST(Diagnosis, Work_between_the_steps_is_not_blamed_on_the_machine) {
+  RunRecord run = three_equal_nodes();
+  for (ProcessRecord& process : run.processes) process.step_times.optimizer_steps = 100;
+  run.processes[0].step_times.optimizer_seconds = 3 * run.processes[0].step_times.seconds;
+  const Finding first = diagnose(run).findings[0];
+  EXPECT_EQ(first.cause, Bottleneck::uneven_work) << first.sentence;
+  EXPECT_EQ(first.node, 0u);
 }
 
 TEST(Diagnosis, A_failure_and_the_return_share_a_sentence) {

@@ -5,6 +5,7 @@
 
 #include "hemiola/cluster/calls.h"
 #include "hemiola/table/calls.h"
+#include "hemiola/table/store/distinct_keys.h"
 
 namespace hemiola::runtime {
 namespace {
@@ -19,6 +20,26 @@ const table::FetchCall* as_fetch(const Call& call) {
       call.target == StateMachineId::table &&
       static_cast<const table::TableCall&>(call).operation == table::TableCall::Operation::fetch;
   return is_fetch ? static_cast<const table::FetchCall*>(&call) : nullptr;
+}
+
+uint64_t rows_in(const table::FetchCall& fetch) {
+  return fetch.keys.size() + fetch.leased_out.size();
+}
+
+// One of the fetched rows. A row that the program has asked for several times is that much more
+// likely. REQUIRES: there is one.
+Key random_row(const table::FetchCall& fetch, Random& random) {
+  constexpr int kAttempts = 4;  // to draw a row that was not at hand
+  for (int attempt = 0; fetch.requested && attempt < kAttempts; ++attempt) {
+    const std::span<const uint32_t> places = fetch.requested->places();
+    const Key key = fetch.requested->keys()[places[random.below(places.size())]];
+    for (const std::vector<Key>* keys : {&fetch.keys, &fetch.leased_out}) {
+      if (std::ranges::find(*keys, key) != keys->end()) return key;
+    }
+  }
+  const size_t chosen = random.below(rows_in(fetch));
+  return chosen < fetch.keys.size() ? fetch.keys[chosen]
+                                    : fetch.leased_out[chosen - fetch.keys.size()];
 }
 
 }  // namespace
@@ -65,25 +86,15 @@ void MeteredWorker::Port::wait(Call& call) {
 }
 
 void MeteredWorker::Port::blame_a_row(const Call& call, Duration blocked) {
-  const table::FetchCall* first = as_fetch(call);
-  if (!first) return;
-  const auto for_each_list = [&](const auto& use) {
-    use(first->table, first->keys), use(first->table, first->leased_out);
-    for (const table::FetchCall* other : first->companions) {
-      use(other->table, other->keys), use(other->table, other->leased_out);
-    }
-  };
-  uint64_t rows = 0;
-  for_each_list([&](TableId, const std::vector<Key>& keys) { rows += keys.size(); });
+  const table::FetchCall* fetch = as_fetch(call);
+  if (!fetch) return;
+  uint64_t rows = rows_in(*fetch);
+  for (const table::FetchCall* other : static_cast<const table::FetchCall&>(call).companions) {
+    rows += rows_in(*other);
+    if (rows > 0 && random_.below(rows) < rows_in(*other)) fetch = other;
+  }
   if (rows == 0) return;
-  auto chosen = static_cast<int64_t>(random_.below(rows));
-  for_each_list([&](TableId table, const std::vector<Key>& keys) {
-    if (chosen >= 0 && chosen < std::ssize(keys)) {
-      worker_.meter_->add_blocking_row(
-          {table, keys[static_cast<size_t>(chosen)], blocked.seconds()});
-    }
-    chosen -= std::ssize(keys);
-  });
+  worker_.meter_->add_blocking_row({fetch->table, random_row(*fetch, random_), blocked.seconds()});
 }
 
 // The operating system cannot sleep for very short times, so those are added up first.

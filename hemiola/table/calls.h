@@ -25,6 +25,8 @@ struct TableCall : Call {
   NodeId waited_for{UINT32_MAX};  // out: the node whose message ended the wait
 };
 
+class DistinctKeys;
+
 // A pull may subscribe to the rows that it fetches, for which their owner has to store them. A
 // look-up takes only temporary copies, and so never creates a row of a sparse table.
 enum class ReadKind : uint8_t { pull, lookup };
@@ -42,6 +44,9 @@ struct FetchCall : TableCall {
   // Fetches from other tables, which are not posted themselves. They are handled in the same event,
   // so that their messages share frames, and this call is done when all are.
   std::vector<FetchCall*> companions;
+  // The program's own list, in which keys may repeat, if it is known. It serves only to measure
+  // which rows the workers wait for.
+  const DistinctKeys* requested = nullptr;
 
   // Out, for each of `keys`: the row, and its slot in the cache, which is pinned for the worker.
   std::vector<float*> rows;

@@ -20,8 +20,9 @@ struct Job {
   std::string scheme;
   size_t examples_per_step = 10;  // in a micro-batch, if there are any
   size_t values = 4096;           // of a dense model
-  double hot_share = 0;           // of the accesses to a table, which go to row 7
-  uint64_t own_rows = 20'000;     // to which the other accesses of a worker go
+  size_t keys_per_step = 16;
+  double hot_share = 0;        // of the accesses to a table, which go to row 7
+  uint64_t own_rows = 20'000;  // to which the other accesses of a worker go
   std::string placement = "static";
   Faults faults = {};
   Simulation simulation = {.ns_per_example = 1e6, .spread = 0.1};
@@ -37,7 +38,7 @@ struct Job {
     for ([[maybe_unused]] const int epoch : run.epochs(2)) {
       for ([[maybe_unused]] const Examples block :
            run.blocks(300 * examples_per_step, examples_per_step)) {
-        std::vector<int64_t> keys(16);
+        std::vector<int64_t> keys(keys_per_step);
         for (int64_t& key : keys)
           key = random.chance(hot_share) ? 7 : keys_of_worker[random.below(own_rows)];
         if (placement != "static") table.prefetch(keys_of_worker, 0);
@@ -171,11 +172,14 @@ TEST(Verdict, Names_a_hot_row_unless_the_cache_hides_it) {
   };
   const std::string named = "Row 7 of the table `users` was hot";
   EXPECT_EQ(first_sentence({.scheme = "bsp", .hot_share = 0.9}).find(named), 0u);
+  // It is fetched only once for a batch, in which it occurs many times.
+  EXPECT_EQ(first_sentence({.scheme = "bsp", .keys_per_step = 100, .hot_share = 0.8}).find(named),
+            0u);
   // Each worker has its own rows, which move to it, but all pull the hot row back and forth.
   const Job moving{.scheme = "async", .hot_share = 0.2, .own_rows = 20, .placement = "relocate"};
   EXPECT_EQ(first_sentence(moving).find(named), 0u) << first_sentence(moving);
-  // Here a copy of the hot row is good for three steps, and the workers wait for the other rows.
-  EXPECT_EQ(first_sentence({.scheme = "ssp(3)", .hot_share = 0.9}).find(named), std::string::npos);
+  // Here the copy of the hot row stays good, and the workers wait for the other rows.
+  EXPECT_EQ(first_sentence({.scheme = "async", .hot_share = 0.9}).find(named), std::string::npos);
 }
 
 TEST(Verdict, Names_a_node_that_works_alone_between_the_steps) {

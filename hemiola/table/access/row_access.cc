@@ -93,6 +93,7 @@ FetchCall* RowAccess::begin_pull(ReadTime time, ReadKind kind, std::span<const K
   // All keys are looked up at once, so that a push to the same keys can reuse the result.
   pull_ = {time, keys, finder_.find(keys, copies_while_finding() ? &out : nullptr), out};
   fetch_.needed = time.needed;
+  fetch_.requested = keys.data() == distinct_.keys().data() ? &distinct_ : nullptr;
   // All rows of a dense table exist, so a look-up may as well subscribe to them.
   fetch_.kind = table_.options.spec.sparse() ? kind : ReadKind::pull;
   return pull_parts();
@@ -156,6 +157,7 @@ void RowAccess::rows(ReadTime time, std::span<const Key> keys, Access access,
   if (missing_rows() > 0) {
     fetch_.needed = time.needed;
     fetch_.kind = ReadKind::pull;
+    fetch_.requested = nullptr;
     calls_.fetch(std::array{&fetch_}, time.clock);
     count_fetched(time);
   }

@@ -6,8 +6,8 @@
 // the run's report, and is also printed when the run ends.
 //
 //   const record::Diagnosis diagnosis = record::diagnose(record::read_record("runs/train/3"));
-//   if (diagnosis.findings[0].cause == record::Bottleneck::slow_node)
-//   replace(diagnosis.findings[0].node);
+//   const record::Finding& first = diagnosis.findings[0];
+//   if (first.cause == record::Bottleneck::slow_node) replace(*first.node);
 //
 // docs/guides/reports.md lists the thresholds.
 #pragma once
