@@ -24,11 +24,12 @@ std::string said_of(const std::vector<double>& shares) {
 
 TEST(StragglerDetector, A_node_that_costs_much_is_named_soon_and_once) {
   EXPECT_EQ(said_of({0.9, 0.9, 0.1}),
-            "2: node 2 stalls: nodes 0 and 1 waited 80 % of the last 2 s for it");
+            "2: node 2 holds the job up: nodes 0 and 1 waited 80 % of the last 2 s for it");
 }
 
 TEST(StragglerDetector, A_node_that_costs_less_is_named_later) {
-  EXPECT_EQ(said_of({0, 0.3}), "9: node 0 stalls: node 1 waited 27 % of the last 10 s for it");
+  EXPECT_EQ(said_of({0, 0.3}),
+            "9: node 0 holds the job up: node 1 waited 27 % of the last 10 s for it");
 }
 
 TEST(StragglerDetector, Nobody_is_blamed_if_all_wait_alike_or_only_one_of_many_waits) {
