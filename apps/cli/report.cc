@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <optional>
 #include <ostream>
 
 #include "hemiola/core/text/human.h"
@@ -27,16 +28,6 @@ record::ReportedRun read_reported_run(const std::string& folder) {
   return {folder, record::read_record(folder), was_alive};
 }
 
-// Replaces control characters, with which a stranger's record could command the terminal.
-std::string without_controls(std::string text) {
-  for (size_t i = 0; i < text.size(); ++i) {
-    const auto byte = static_cast<unsigned char>(text[i]);
-    const bool is_c1 = byte == 0xC2 && static_cast<unsigned char>(text[i + 1]) < 0xA0;
-    if (byte < 0x20 || byte == 0x7F || is_c1) text.replace(i, is_c1 ? 2 : 1, "?");
-  }
-  return text;
-}
-
 void write_page_to(const std::string& typed_path, const std::string& page) {
   const std::string path = follow_links(typed_path);
   refuse_special_file(path);
@@ -53,11 +44,12 @@ void print_verdict(const record::ReportedRun& run, std::ostream& out) {
   const record::Diagnosis diagnosis = record::diagnose(run.record);
   const record::Finding& first = diagnosis.findings[0];
   out << fmt::format("{}: {} after {}\n", run.name, record::state_of(run),
-                     human_seconds(run.record.seconds()))
-      << without_controls(first.sentence) << "\n";
-  for (const std::string& line : first.evidence) out << "  " << without_controls(line) << "\n";
-  if (!first.advice.empty()) out << "  " << without_controls(first.advice) << "\n";
-  for (const std::string& line : diagnosis.incidents) out << without_controls(line) << "\n";
+                     human_seconds(run.record.seconds()));
+  if (!run.record.facts.failure.empty()) out << "  " << run.record.facts.failure << "\n";
+  out << first.sentence << "\n";
+  for (const std::string& line : first.evidence) out << "  " << line << "\n";
+  if (!first.advice.empty()) out << "  " << first.advice << "\n";
+  for (const std::string& line : diagnosis.incidents) out << line << "\n";
 }
 
 // The run that the server shows. It may not have begun yet.
@@ -78,8 +70,23 @@ class WatchedRun {
     return {read_reported_run(folder_)};
   }
 
+  // What an open page asks for every second. A large record is read only when it has changed.
+  const std::string& live_data() {
+    std::error_code ignored;
+    const std::pair version(!folder_.empty() && is_alive(folder_),
+                            std::filesystem::last_write_time(
+                                std::filesystem::path(folder_) / record::kRecordFile, ignored));
+    if (folder_.empty() || version != live_version_) {
+      live_data_ = record::live_data(read());
+      live_version_ = version;
+    }
+    return live_data_;
+  }
+
  private:
   std::string name_, folder_;
+  std::string live_data_;
+  std::optional<std::pair<bool, std::filesystem::file_time_type>> live_version_;
 };
 
 [[noreturn]] void serve_report(const ReportOptions& options, std::ostream& out) {
@@ -88,7 +95,7 @@ class WatchedRun {
   const auto answer = [&](std::string_view path) -> net::HttpResponse {
     if (path == "/") return {200, "text/html; charset=utf-8", record::live_page(run.read())};
     if (path == "/" + std::string(record::kLiveDataFile)) {
-      return {200, "application/json", record::live_data(run.read())};
+      return {200, "application/json", run.live_data()};
     }
     return {.status = 404};
   };
@@ -115,7 +122,7 @@ std::vector<std::string> comparison_row(const record::ReportedRun& run) {
   const record::Bottleneck cause = record::diagnose(run.record).findings[0].cause;
   return {run.name,
           std::string(record::state_of(run)),
-          without_controls(facts.scheme),
+          facts.scheme,
           std::to_string(facts.nodes),
           human_seconds(seconds),
           seconds > 0 ? human_count(usage.examples / seconds) : "-",

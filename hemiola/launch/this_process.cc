@@ -23,6 +23,8 @@ double seconds_on(clockid_t clock) {
 }  // namespace
 
 double process_cpu_seconds() { return seconds_on(CLOCK_PROCESS_CPUTIME_ID); }
+
+double thread_cpu_seconds() { return seconds_on(CLOCK_THREAD_CPUTIME_ID); }
 double unix_time() { return seconds_on(CLOCK_REALTIME); }
 
 double resident_bytes() {

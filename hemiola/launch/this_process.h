@@ -9,6 +9,7 @@
 namespace hemiola {
 
 double process_cpu_seconds();  // of all threads, in the kernel too
+double thread_cpu_seconds();   // of the calling thread
 double resident_bytes();
 uint32_t usable_cores();
 std::string host_name();

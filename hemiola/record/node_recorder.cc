@@ -10,6 +10,8 @@ namespace {
 
 constexpr size_t kMaxWaitingObservations = 1 << 16;
 constexpr size_t kHotRowsPerProcess = 4;
+// Plotted metrics come first, and must leave room for the loss and the other results of the epochs.
+constexpr size_t kNamesForEpochs = 16;
 
 }  // namespace
 
@@ -33,7 +35,9 @@ void NodeRecorder::observe(const RunEvent& event) {
     if (epoch->record.loss != 0) note({"loss", epoch->record.loss});
     std::ranges::for_each(epoch->record.metrics, note);
   } else if (const auto* plotted = std::get_if<MetricsPlotted>(&event)) {
-    std::ranges::for_each(plotted->metrics, note);
+    for (const Metric& metric : plotted->metrics) {
+      observations_.push_back({Observation::Kind::plotted_metric, now, metric});
+    }
   } else if (std::holds_alternative<CheckpointSaved>(event)) {
     observations_.push_back({Observation::Kind::checkpoint, now});
   } else if (std::holds_alternative<NodesChanged>(event)) {
@@ -145,6 +149,8 @@ void NodeRecorder::measure(Instant now, bool with_resources) {
   for (const auto& [kind, local_time, metric] : std::exchange(observations_, {})) {
     const double time = seconds_at(local_time);
     if (kind == Observation::Kind::metric) own_.add_metric(metric.name, time, metric.value);
+    if (kind == Observation::Kind::plotted_metric)
+      own_.add_metric(metric.name, time, metric.value, kMaxMetrics - kNamesForEpochs);
     if (kind == Observation::Kind::checkpoint)
       own_.add_incident({Incident::Kind::checkpoint, time});
     if (kind == Observation::Kind::end_of_pause) own_.end_pause(time);
@@ -161,6 +167,14 @@ void NodeRecorder::measure(Instant now, bool with_resources) {
 void NodeRecorder::add_incident(const Incident& incident) {
   const std::lock_guard lock(mutex_);
   own_.add_incident(incident);
+}
+
+Instant NodeRecorder::take_start_of_pause(Instant stopped_at) {
+  Instant latest{INT64_MIN};
+  for (WorkerMeter& meter : meters_) {
+    latest = std::max(latest, meter.take_start_of_aborted_call().value_or(stopped_at));
+  }
+  return std::min(latest, stopped_at);
 }
 
 NodeRecorder::Texts NodeRecorder::take_texts(bool wants_whole, bool wants_update) {

@@ -74,6 +74,9 @@ class NodeRecorder {
   // the workers have started. Asking for `resources` takes system calls.
   void measure(Instant now, bool with_resources);
   void add_incident(const Incident& incident);
+  // When the last of this node's workers began the call in which it was then stopped for a change
+  // of the nodes, or `stopped_at` if one was still working then. Ask once after each change.
+  Instant take_start_of_pause(Instant stopped_at);
   // The record of this process as JSON: all of it, and what has changed since the last call. Each
   // is left empty unless it is wanted, or if nothing has been measured yet.
   struct Texts {
@@ -86,7 +89,7 @@ class NodeRecorder {
 
  private:
   struct Observation {
-    enum class Kind : uint8_t { metric, checkpoint, end_of_pause };
+    enum class Kind : uint8_t { metric, plotted_metric, checkpoint, end_of_pause };
     Kind kind{};
     Instant time;
     Metric metric = {};

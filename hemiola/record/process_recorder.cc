@@ -75,10 +75,11 @@ void ProcessRecorder::add(TimeRange range, const ProcessUsage& usage, double mem
   });
 }
 
-void ProcessRecorder::add_metric(const std::string& name, double time, double value) {
+void ProcessRecorder::add_metric(const std::string& name, double time, double value,
+                                 size_t most_names) {
   const std::string key = name.substr(0, kLongestMetricName);
   if (!std::isfinite(value)) return;
-  if (metric_names_.size() == kMaxMetrics && !metric_names_.contains(key)) return;
+  if (metric_names_.size() >= most_names && !metric_names_.contains(key)) return;
   metric_names_.insert(key);
   spread({time, time}, [&](Interval& interval, TimeRange moment, double) {
     interval.metrics[key].add({moment.begin, value, 1});

@@ -39,7 +39,9 @@ class ProcessRecorder {
   void add(TimeRange range, size_t worker, const WorkerUsage& usage);
   void add(TimeRange range, const ProcessUsage& usage, double memory_bytes = 0);
   // Ignores values that are not finite, and new names if there are kMaxMetrics already.
-  void add_metric(const std::string& name, double time, double value);
+  // A new name is ignored if there are `most_names` already.
+  void add_metric(const std::string& name, double time, double value,
+                  size_t most_names = kMaxMetrics);
   void add_incident(const Incident& incident);
   // The workers train again, which ends the pause of the incidents since the last call.
   void end_pause(double time);

@@ -72,7 +72,9 @@ void MetricPoint::add(const MetricPoint& other) {
   count += other.count;
   if (count <= 0) return;
   time += (other.time - time) * other.count / count;
-  value += (other.value - value) * other.count / count;
+  // The difference of two very large values would overflow.
+  const double weight = other.count / count;
+  value = value * (1 - weight) + other.value * weight;
 }
 
 void Peer::add(const Peer& other) {

@@ -52,10 +52,15 @@ constexpr NumberField<ProcessRecord> kTotalFields[] = {
 // Writing.
 
 double rounded(double value, int digits) {
+  static constexpr auto kPowersOfTen = [] {
+    std::array<double, 23> powers{1};  // larger ones are not exact
+    for (size_t i = 1; i < powers.size(); ++i) powers[i] = 10 * powers[i - 1];
+    return powers;
+  }();
   if (value == 0 || !std::isfinite(value)) return value;
-  const double shift = digits - 1 - std::floor(std::log10(std::abs(value)));
-  if (std::abs(shift) > 22) return value;  // larger powers of ten are not exact
-  const double power = std::pow(10.0, std::abs(shift));
+  const int shift = digits - 1 - static_cast<int>(std::floor(std::log10(std::abs(value))));
+  if (std::cmp_greater_equal(std::abs(shift), kPowersOfTen.size())) return value;
+  const double power = kPowersOfTen[static_cast<size_t>(std::abs(shift))];
   return shift >= 0 ? std::round(value * power) / power : std::round(value / power) * power;
 }
 
@@ -167,6 +172,17 @@ Json facts_json(const RunFacts& facts) {
 
 // Reading.
 
+// Replaces control characters, with which a stranger's record could command the terminal.
+std::string without_controls(std::string text) {
+  for (size_t i = 0; i < text.size(); ++i) {
+    const auto byte = static_cast<unsigned char>(text[i]);
+    if (byte == '\n' || byte == '\t') continue;
+    const bool is_c1 = byte == 0xC2 && static_cast<unsigned char>(text[i + 1]) < 0xA0;
+    if (byte < 0x20 || byte == 0x7F || is_c1) text.replace(i, is_c1 ? 2 : 1, "?");
+  }
+  return text;
+}
+
 // The fields of one object. A missing field is zero or empty, and one of the wrong type is an
 // error.
 class Fields {
@@ -205,7 +221,7 @@ class Fields {
   bool flag(std::string_view name) const { return (*this)[name] == Json(true); }
   std::string text_in(const Json& json, std::string_view name) const {
     if (!json.text() && !json.is_null()) fail(name, "a text");
-    return json.text() ? *json.text() : "";
+    return json.text() ? without_controls(*json.text()) : "";
   }
   std::string text(std::string_view name) const { return text_in((*this)[name], name); }
   std::span<const Json> list_in(const Json& json, std::string_view name, size_t most) const {
@@ -278,7 +294,7 @@ void read_metrics(const Fields& fields, ProcessRecord& process) {
       const double number = std::clamp<double>(time / process.interval_seconds,
                                                process.first_interval, kMaxIntervals - 1);
       process.interval(static_cast<uint32_t>(number))
-          .metrics[name]
+          .metrics[without_controls(name)]
           .add({time, *point[1].number(), fields.number_in(point[2], "metrics")});
     }
   }
@@ -335,14 +351,14 @@ RunFacts facts_in(const Fields& fields) {
                  .micro_batches = fields.flag("micro_batches"),
                  .dense_values = fields.large_whole("dense_values")};
   for (const auto& [name, value] : fields.entries("final_metrics")) {
-    if (value.number()) facts.final_metrics.push_back({name, *value.number()});
+    if (value.number()) facts.final_metrics.push_back({without_controls(name), *value.number()});
   }
   for (const Json& element : fields.list("tables")) {
     const Fields table = fields.nested(element);
     facts.tables.push_back({table.text("name"), table.large_whole("rows"), table.whole("dim")});
   }
   for (const auto& [key, value] : fields.entries("settings")) {
-    facts.settings[key] = fields.text_in(value, "settings");
+    facts.settings[without_controls(key)] = fields.text_in(value, "settings");
   }
   for (const Json& key : fields.list("written_settings")) {
     facts.written_settings.push_back(fields.text_in(key, "written_settings"));
@@ -447,8 +463,15 @@ RunRecord parse_record(std::string_view text, const std::string& place) {
   }
   if (fields.whole("hemiola_record") != kFormat) fields.fail("hemiola_record", "1");
   RunRecord record{facts_in(fields.nested(fields["run"]))};
-  for (const Json& process : fields.list("processes")) {
-    record.merge(process_from_json(process, place));
+  // A genuine record has at least one number for nearly every interval of every worker. Without
+  // this limit, a forged one of a few kilobytes could take gigabytes of memory.
+  const size_t most_cells = kMaxIntervals * kMaxIntervals + text.size();
+  size_t cells = 0;
+  for (const Json& element : fields.list("processes")) {
+    ProcessRecord process = process_from_json(element, place);
+    cells += std::max(process.workers, 1U) * process.intervals.size();
+    if (cells > most_cells) fields.fail("workers", "complete for each interval");
+    record.merge(std::move(process));
   }
   return record;
 }

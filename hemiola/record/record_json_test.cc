@@ -62,6 +62,30 @@ TEST(RecordJson, Any_number_may_be_replaced_without_harm) {
   EXPECT_GT(refused, 100u);
 }
 
+TEST(RecordJson, The_mean_of_huge_values_can_be_read_back) {
+  RunRecord run = record_with_every_field();
+  MetricPoint& point = run.processes[0].intervals.at(64).metrics["huge"];
+  point.add({2.01, 1.5e308, 1});
+  point.add({2.01, -1.5e308, 1});
+  const RunRecord read = parse_record(compact_text(to_json(run)), "r");
+  EXPECT_EQ(read.processes[0].intervals.at(64).metrics.at("huge").value, 0);
+}
+
+TEST(RecordJson, Texts_cannot_command_a_terminal) {
+  RunRecord run = record_with_every_field();
+  run.facts.scheme = "\x1b[2Jbsp\xc2\x9b";
+  EXPECT_EQ(parse_record(compact_text(to_json(run)), "r").facts.scheme, "?[2Jbsp?");
+}
+
+TEST(RecordJson, A_small_file_cannot_claim_a_large_record) {
+  std::string idle_workers = "{}";
+  for (int w = 1; w < 1000; ++w) idle_workers += ",{}";
+  const std::string text = R"({"hemiola_record":1,"run":{"state":"running"},"processes":[{)"
+                           R"("interval_seconds":1,"metrics":{"m":[[255,0,1]]},"workers":[)";
+  EXPECT_NO_THROW(parse_record(text + "{}]}]}", "r"));
+  EXPECT_THROW(parse_record(text + idle_workers + "]}]}", "r"), Error);
+}
+
 TEST(RecordJson, Other_files_and_later_formats_are_refused) {
   for (const char* text : {"", "[]", "{}", R"({"hemiola_record":2})"}) {
     EXPECT_THROW(parse_record(text, "r"), Error) << text;

@@ -14,7 +14,7 @@ namespace {
 constexpr Duration kLongestTick = milliseconds(50);
 constexpr Duration kLongestPeriod = seconds(1);
 // In a large job the period grows, which limits the work of the collectors.
-constexpr int64_t kNodesPerPeriod = 32;
+constexpr int64_t kNodesPerPeriod = 16;
 
 Bytes body_of(const std::string& text) {
   Writer writer;
@@ -81,6 +81,9 @@ void RecordStateMachine::on_membership(const Membership& membership) {
 
 void RecordStateMachine::on_job_started(Instant now, Outbox& out) {
   recorder_.start(now);
+  // Workers may have waited for a silent node long before it was removed.
+  if (paused_at_)
+    paused_at_ = std::max(recorder_.take_start_of_pause(*paused_at_), first_silence());
   if (leads()) {
     recorder_.choose_origin(now);
     recorder_.measure(now, false);
@@ -96,11 +99,23 @@ void RecordStateMachine::on_job_started(Instant now, Outbox& out) {
   tick(now, out);
 }
 
+// When this node last heard from the first of the members that have failed, or else when its
+// workers were stopped.
+Instant RecordStateMachine::first_silence() const {
+  Instant first = *paused_at_;
+  for (const Member& member : working_) {
+    if (has_process(membership_.members, member) || has_process(leaving_, member)) continue;
+    const auto heard = last_heard_.find(member.node);
+    if (heard != last_heard_.end()) first = std::min(first, heard->second);
+  }
+  return first;
+}
+
 void RecordStateMachine::note_changed_members(Instant now) {
   if (!paused_at_) return;
   const auto note = [&](Incident::Kind kind, const Member& member) {
-    recorder_.add_incident({kind, recorder_.seconds_at(*paused_at_), member.node.value,
-                            (now - *paused_at_).seconds()});
+    recorder_.add_incident({kind, std::max(recorder_.seconds_at(*paused_at_), 0.0),
+                            member.node.value, (now - *paused_at_).seconds()});
   };
   for (const Member& member : working_) {
     if (has_process(membership_.members, member)) continue;
@@ -165,6 +180,7 @@ void RecordStateMachine::ask_for_time(Instant now, Outbox& out) {
 
 // A message that makes no sense is dropped, because a job must not fail for the sake of its record.
 void RecordStateMachine::on_message(const Envelope& message, Instant now, Outbox& out) {
+  if (!paused_at_) last_heard_[message.from] = now;
   Reader reader(message.body);
   if (message.kind == Kind::time_request) {
     const auto asked = reader.get<Instant>();

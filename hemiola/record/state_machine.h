@@ -16,6 +16,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <optional>
 #include <set>
 #include <vector>
@@ -65,6 +66,7 @@ class RecordStateMachine final : public StateMachine {
   void tick(Instant now, Outbox& out);
   void send_records(Instant now, Outbox& out);
   void ask_for_time(Instant now, Outbox& out);
+  Instant first_silence() const;
   void note_changed_members(Instant now);
   Duration period(Instant now) const;
   bool leads() const { return !collectors_.empty() && collectors_[0].node == options_.self; }
@@ -80,6 +82,7 @@ class RecordStateMachine final : public StateMachine {
   std::vector<Member> working_;  // the members when training last started or resumed
   std::vector<Member> leaving_;  // those that have asked to leave since
   std::optional<Instant> paused_at_;
+  std::map<NodeId, Instant> last_heard_;  // before that pause
 };
 
 }  // namespace hemiola::record

@@ -81,8 +81,14 @@ Instant WorkerMeter::withdraw_call() {
 void WorkerMeter::abort_call(Instant now) {
   const std::lock_guard lock(mutex_);
   if (!std::exchange(is_in_call_, false)) return;
+  aborted_call_began_ = activity_began_;
   book(withdraw_call(), std::max(now, counted_until_), Activity::paused);
   activity_began_ = counted_until_;
+}
+
+std::optional<Instant> WorkerMeter::take_start_of_aborted_call() {
+  const std::lock_guard lock(mutex_);
+  return std::exchange(aborted_call_began_, std::nullopt);
 }
 
 Duration WorkerMeter::end_call(Instant now, const std::optional<Cause>& cause) {

@@ -19,8 +19,8 @@
 
 namespace hemiola::record {
 
-// Thread safety: take() and set_resolution() may be called from any thread, and the other methods
-// from the thread that runs the worker's program.
+// Thread safety: take(), take_start_of_aborted_call() and set_resolution() may be called from any
+// thread, and the other methods from the thread that runs the worker's program.
 class WorkerMeter {
  public:
   struct Span {
@@ -53,6 +53,8 @@ class WorkerMeter {
   Duration end_call(Instant now, const std::optional<Cause>& cause);
   // The call has ended without an answer, because the set of nodes changes.
   void abort_call(Instant now);
+  // When the last aborted call began, if there has been one since this was last asked.
+  std::optional<Instant> take_start_of_aborted_call();
 
   // Ends a step, which consists of the computing since the last end_step(), begin_micro_batch() or
   // forget_step().
@@ -109,6 +111,7 @@ class WorkerMeter {
   Instant activity_began_;  // or when the last call or step ended
   Instant counted_until_;
   bool is_in_call_ = false;
+  std::optional<Instant> aborted_call_began_;
   Span open_;  // it ends at counted_until_
   Step step_;
   bool follows_micro_batch_ = false;

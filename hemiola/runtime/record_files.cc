@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "hemiola/core/random.h"
+#include "hemiola/launch/this_process.h"
 #include "hemiola/record/diagnosis.h"
 #include "hemiola/record/page.h"
 #include "hemiola/record/record_json.h"
@@ -18,13 +19,15 @@ namespace hemiola::runtime {
 namespace {
 
 constexpr Duration kFirstWrite = milliseconds(250), kWritePeriod = seconds(1);
-// A large record is written less often, so that making its text takes at most this share of a core.
-constexpr double kWritingShare = 0.005;
+constexpr Duration kLongestWritePeriod = seconds(10);
+// A large record is written less often, so that making its text takes at most this share of a core
+// for each node of the job.
+constexpr double kWritingShare = 0.002;
 
 std::optional<record::RunRecord> record_in(const std::string& folder) {
   try {
     return record::read_record(folder);
-  } catch (const Error&) {
+  } catch (const std::exception&) {
     return std::nullopt;
   }
 }
@@ -90,11 +93,16 @@ std::optional<record::RunRecord> RecordFiles::write_record() {
     if (other && other->facts.generation > facts_.generation) return std::nullopt;
   }
   const Instant start = recorder_.now();
+  const double cpu_at_start = thread_cpu_seconds();
   record::RunRecord run{facts_, recorder_.processes()};
   const std::string text = record::compact_text(to_json(run)) + "\n";
-  const Duration pause = std::max(std::min(start - created_at_, kWritePeriod),
-                                  seconds((recorder_.now() - start).seconds() / kWritingShare));
+  const double share = kWritingShare * std::max(facts_.nodes, 1U);
+  const Duration pause =
+      std::clamp(seconds((thread_cpu_seconds() - cpu_at_start) / share),
+                 std::min(start - created_at_, kWritePeriod), kLongestWritePeriod);
   next_write_ns_ = (start + pause).ns;
+  // The report from before a resume must not outlive the record that it describes.
+  if (!std::exchange(has_written_, true)) remove_report(folder_);
   write_file_of_run(folder_, record::kRecordFile, text);
   known_fingerprint_ = fingerprint_of_file();
   return run;
@@ -136,7 +144,7 @@ void RecordFiles::write_last(const std::function<void(record::RunFacts&)>& descr
         ReportWritten{fmt::format("{}/{}", folder_, record::kReportFile),
                       std::string(record::kBottleneckNames[static_cast<size_t>(first.cause)]),
                       first.node, first.sentence, diagnosis.incidents});
-  } catch (const Error& error) {
+  } catch (const std::exception& error) {
     // A run that has failed should give only its own reason.
     const bool has_failed = facts_.state == record::RunFacts::State::failed;
     events_.log(has_failed ? Level::info : Level::warning,

@@ -60,6 +60,7 @@ class RecordFiles {
   std::mutex mutex_;  // guards the files, and the following
   record::RunFacts facts_;
   uint64_t known_fingerprint_ = 0;  // of record.json, when this node last read or wrote it
+  bool has_written_ = false;
   bool has_ended_ = false;
 
   Background background_{1, 0};  // last, so that its work ends first

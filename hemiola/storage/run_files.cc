@@ -46,16 +46,17 @@ Manifest manifest_in(const std::string& folder) {
   }
 }
 
-// Whether record.json or report.html begins as Hemiola's own do.
+// Whether record.json or report.html begins as Hemiola's own do, or is empty, as a file may be
+// after the machine has crashed.
 bool is_written_by_run(const std::string& folder, std::string_view name) {
   const std::string_view opening =
       name == record::kRecordFile ? record::kRecordOpening : record::kPageOpening;
   const int file = open_regular_file(folder + "/" + std::string(name), O_RDONLY);
   if (file < 0) return false;
   std::string found(opening.size(), ' ');
-  const bool has_read = ::read(file, found.data(), found.size()) >= 0;
+  const ssize_t length = ::read(file, found.data(), found.size());
   ::close(file);
-  return has_read && found == opening;
+  return length == 0 || found == opening;
 }
 
 // Those two files, and what a killed process has left of their next versions.
@@ -129,6 +130,12 @@ void write_file_of_run(const std::string& folder, std::string_view name, const s
   Publisher file(path);
   file.write(text.data(), text.size());
   file.commit();
+}
+
+void remove_report(const std::string& folder) {
+  if (!is_written_by_run(folder, record::kReportFile)) return;
+  std::error_code ignored;
+  std::filesystem::remove(folder + "/" + std::string(record::kReportFile), ignored);
 }
 
 void remove_record_and_report(const std::string& folder) {

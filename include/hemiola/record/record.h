@@ -219,8 +219,8 @@ struct RunFacts {
   // latest steps were averaged.
   uint64_t rows_lost = 0;
   uint32_t replicas_lost = 0;
-  std::vector<Metric>
-      final_metrics;  // "loss" if there is one, and then the others as they were logged
+  // "loss" if there is one, and then the others as they were logged.
+  std::vector<Metric> final_metrics;
 
   // `micro_batches` is true if the program owns the model and trains it through ExactSteps
   // (exact_steps.h), as PyTorch jobs do. `dense_values` counts the floats that are summed or

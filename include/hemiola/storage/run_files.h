@@ -28,6 +28,8 @@ void remove_job_of_run(const std::string& folder);
 // Writes record.json or report.html, as `name` says. Throws Error if it cannot, or if the folder
 // has a file of that name that no run has written.
 void write_file_of_run(const std::string& folder, std::string_view name, const std::string& text);
+// Removes report.html if a run has written it.
+void remove_report(const std::string& folder);
 // Removes those two files, as far as a run has written them.
 void remove_record_and_report(const std::string& folder);
 
