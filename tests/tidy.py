@@ -46,7 +46,7 @@ APPLICATION_LAYERS = {
     "job": ["data", "models"],
     "trainer": ["data", "models", "job"],
     "tune": ["data", "models", "job", "trainer"],
-    "whatif": [],
+    "whatif": ["data", "models", "job", "trainer"],
     "cli": ["data", "models", "job", "trainer", "tune", "whatif"],
 }
 # Where `#include "..."` looks.

@@ -244,8 +244,9 @@ int what_if_command(const std::string& run, const Command& command) {
   }
   on_signals(end_at_once);
   const record::RunRecord recorded = record::read_record(run);
+  const auto progress = [](const std::string& line) { fmt::print(stderr, "{}\n", line); };
   try {
-    const whatif::Answer answer = whatif::what_if(recorded, command.question);
+    const whatif::Answer answer = whatif::what_if(recorded, command.question, progress);
     fmt::print("{}", command.config.output.json ? to_text(answer_json(run, answer), 2) + "\n"
                                                 : answer_text(run, answer));
     return 0;

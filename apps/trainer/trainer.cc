@@ -212,9 +212,9 @@ Config config_for(const Job& job, Config config) {
   return config;
 }
 
-void train(Run& run, const Job& job, const LoadedTask& loaded, const TrainerNotes& notes) {
+BlockPlan declare_training(Run& run, const Job& job, const LoadedTask& loaded,
+                           const TrainerNotes& notes) {
   const Task& task = *loaded.task;
-  const TrainingPlan plan = training_plan(job, loaded);
   declare_task(run, loaded);
   Description description = description_of(job, loaded, notes);
   // This reads all data, and a node takes it from its first worker only.
@@ -224,6 +224,13 @@ void train(Run& run, const Job& job, const LoadedTask& loaded, const TrainerNote
 
   BlockPlan blocks = task.plan(run.planned_workers());
   blocks.looks_ahead = task.looks_ahead();
+  return blocks;
+}
+
+void train(Run& run, const Job& job, const LoadedTask& loaded, const TrainerNotes& notes) {
+  const Task& task = *loaded.task;
+  const TrainingPlan plan = training_plan(job, loaded);
+  const BlockPlan blocks = declare_training(run, job, loaded, notes);
   const Evaluation evaluation = evaluation_of(task);
   for (const uint32_t epoch : run.epochs(plan.epochs)) {
     const Totals totals = run.for_each_block(blocks, [&](Block& block) {

@@ -37,6 +37,11 @@ struct TrainerNotes {
   std::string why_tables = {};  // empty unless the model was too large for replicas
 };
 
+// Declares the task's tables and describes the run, and returns the blocks of an epoch. It is the
+// first part of train(), for callers that have a training loop of their own.
+BlockPlan declare_training(Run& run, const Job& job, const LoadedTask& loaded,
+                           const TrainerNotes& notes = {});
+
 // The work of one worker. `loaded` is the Task with its data in memory. `job` and `loaded` must
 // live until the run has ended.
 void train(Run& run, const Job& job, const LoadedTask& loaded, const TrainerNotes& notes = {});

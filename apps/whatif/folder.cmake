@@ -1,2 +1,2 @@
-hemiola_folder(whatif runtime)
+hemiola_folder(whatif trainer runtime)
 hemiola_rarely_runs(whatif)

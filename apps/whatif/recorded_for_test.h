@@ -11,9 +11,13 @@
 
 namespace hemiola::whatif {
 
-inline constexpr size_t kExamples = 10;  // in a step or micro-batch, which takes 10 ms
+// The examples in one step or micro-batch. An example takes 1 ms of virtual time, so a step takes
+// 10 ms.
+inline constexpr size_t kExamples = 10;
 inline constexpr uint32_t kMicroBatches = 6;
-inline constexpr size_t kValues = 70'000;  // enough to be replayed as a miniature
+// The parameters of the dense model. They are so many that a replay simulates a smaller model in
+// its place (Simulation::Miniature), which the tests thus cover.
+inline constexpr size_t kValues = 70'000;
 inline constexpr double kOptimizerSeconds = 3e-3;
 
 inline std::function<void(Run&)> micro_batch_program(
@@ -27,18 +31,21 @@ inline std::function<void(Run&)> micro_batch_program(
                          .precision = precision,
                          .averaged = {.values = values}});
     for ([[maybe_unused]] const uint64_t step : exact.steps(steps)) {
-      bool has_trained = !exact.is_local();
+      // In exact steps every worker runs the optimizer. In local steps only a worker that has
+      // computed a micro-batch does.
+      bool runs_optimizer = !exact.is_local();
       for ([[maybe_unused]] const uint32_t index : exact.micro_batches(kMicroBatches)) {
         exact.contribute({.tensors = {values}, .examples = kExamples});
-        has_trained = true;
+        runs_optimizer = true;
       }
-      if (has_trained) run.spend(kOptimizerSeconds);
+      if (runs_optimizer) run.spend(kOptimizerSeconds);
     }
     run.finish();
   };
 }
 
-// Makes so many steps in all workers together.
+// Calls `train` once for each step, and then finishes the run. `steps` is the total of all workers,
+// which share the steps out among themselves.
 inline void take_steps(Run& run, size_t steps, const std::function<void()>& train) {
   for (const Examples block : run.blocks(steps * kExamples, 5 * kExamples)) {
     for (size_t done = 0; done < block.size(); done += kExamples) {
@@ -67,7 +74,9 @@ inline void table_program(Run& run) {
   });
 }
 
-inline record::RunRecord recorded(Config config, const std::function<void(Run&)>& program) {
+// Runs the program in the simulator, and returns the record of that run.
+inline record::RunRecord simulate_and_record(Config config,
+                                             const std::function<void(Run&)>& program) {
   const test::TempFolder folder;
   config.folder = folder.path("run");
   config.saves_model = false;

@@ -14,7 +14,6 @@ namespace {
 
 // Orders of magnitude for a socket, and for waking a thread. Costs::overhead scales them.
 constexpr double kTypicalSecondsPerMessage = 5e-6, kTypicalHandOverSeconds = 10e-6;
-constexpr double kUnlimitedBytesPerSecond = 1e12;
 
 // How real nodes cut a dense model into messages.
 constexpr uint32_t kChunkValues = 32 << 10, kWindow = 16;

@@ -22,6 +22,8 @@ struct Costs {
 };
 // The processor time for sending or receiving a byte, at an overhead of 1.
 inline constexpr double kTypicalNsPerByte = 0.5;
+// What the simulator gets as the rate of a link that has no limit.
+inline constexpr double kUnlimitedBytesPerSecond = 1e12;
 
 struct Machines {
   std::vector<NodeSpeed> nodes;

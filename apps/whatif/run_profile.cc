@@ -17,6 +17,7 @@ using record::RunRecord;
 
 constexpr double kSteadyFrom = 0.15, kSteadyTo = 0.9;  // shares of the examples
 constexpr double kFewestSteps = 4;
+constexpr double kLeastPresence = 0.95;  // for RunProfile::had_all_nodes
 // Up to this number of steps, the record has the duration of every one.
 constexpr double kFullySampledSteps = 63;
 constexpr double kAssumedSparseRows = 1e7;
@@ -221,13 +222,6 @@ void describe_job(const RunRecord& run, const Usage& whole, RunProfile& profile)
   profile.dense_values = facts.dense_values;
   // Rotation hands out whole partitions, so its reads are not those of single rows.
   if (!rotates) profile.tables = traffic_of(facts, whole);
-  if (profile.dense_values == 0 && !(profile.tables.rows_per_step > 0)) {
-    throw Error(
-        "its record does not show how many rows a step uses, as under the schemes shared and "
-        "rotate; "
-        "record a run on two nodes with sync.scheme=async sync.placement=static, or simulate the "
-        "job itself with `hemiola sim JOB.toml`");
-  }
 }
 
 }  // namespace
@@ -265,6 +259,10 @@ RunProfile profile_of(const RunRecord& run) {
   profile.link = link_of(run);
 
   const Usage steady = usage_in(run, span);
+  const auto workers = static_cast<double>(profile.nodes.size() * profile.workers);
+  profile.had_all_nodes =
+      profile.had_fixed_nodes ||
+      steady.workers.total_seconds() >= kLeastPresence * workers * (span.end - span.begin);
   const double training = steady.busy_seconds() + steady.workers[Activity::communicating] +
                           steady.workers[Activity::waiting];
   const double seconds = (span.end - span.begin) * training / steady.workers.total_seconds();

@@ -63,6 +63,8 @@ struct RunProfile {
   bool scheme_is_replayable = true;
   bool ends_on_failure = false;  // cluster.on_loss = "end", under which rows have no backup
   bool had_fixed_nodes = true;   // no node has failed, left or joined
+  // Every node was present in nearly all of the steady part, so any that failed was soon replaced.
+  bool had_all_nodes = true;
 
   uint32_t workers = 1;        // in each node
   uint32_t micro_batches = 0;  // in a batch; 0 if the program has no loop over micro-batches
@@ -80,9 +82,11 @@ struct RunProfile {
 
   // The node with the median speed; of two, the faster one.
   const NodeSpeed& typical_node() const;
+  // Whether it says what a step exchanges, which the stand-in program of replay.h must know.
+  bool has_traffic() const { return dense_values > 0 || tables.rows_per_step > 0; }
 };
 
-// Throws Error if the record has too few steps, or shows nothing that a scheme could exchange.
+// Throws Error if the record has too few steps.
 RunProfile profile_of(const record::RunRecord& run);
 
 }  // namespace hemiola::whatif

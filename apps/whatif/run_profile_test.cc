@@ -8,7 +8,7 @@ namespace hemiola::whatif {
 namespace {
 
 TEST(RunProfile, It_has_the_speeds_and_the_link_of_the_run) {
-  const RunProfile profile = profile_of(recorded(
+  const RunProfile profile = profile_of(simulate_and_record(
       {.nodes = 3, .simulation = {.latency = 2e-3, .bytes_per_second = 2e7, .speeds = {1, 0.5, 1}}},
       micro_batch_program(20)));
   EXPECT_EQ(profile.scheme.name, kExact);
@@ -25,24 +25,27 @@ TEST(RunProfile, It_has_the_speeds_and_the_link_of_the_run) {
 }
 
 TEST(RunProfile, The_throughput_of_one_node_is_that_of_its_computing) {
-  const RunProfile profile = profile_of(recorded({}, micro_batch_program(20)));
+  const RunProfile profile = profile_of(simulate_and_record({}, micro_batch_program(20)));
   const double expected = kMicroBatches * kExamples / (kMicroBatches * 0.01 + kOptimizerSeconds);
   EXPECT_NEAR(profile.measured.examples_per_second, expected, 0.02 * expected);
   EXPECT_FALSE(profile.link);
 }
 
 TEST(RunProfile, The_bytes_show_the_precision_of_the_sums) {
-  const auto run = recorded({.nodes = 2}, micro_batch_program(20, SumPrecision::float32));
+  const auto run =
+      simulate_and_record({.nodes = 2}, micro_batch_program(20, SumPrecision::float32));
   EXPECT_EQ(profile_of(run).precision, SumPrecision::float32);
 }
 
-TEST(RunProfile, A_record_without_steps_or_without_a_model_is_refused) {
+TEST(RunProfile, A_record_without_steps_is_refused_and_one_without_a_model_has_no_traffic) {
   EXPECT_THROW(profile_of({}), Error);
-  EXPECT_THROW(profile_of(recorded({.nodes = 2}, [](hemiola::Run& run) { run.barrier(); })), Error);
+  EXPECT_THROW(
+      profile_of(simulate_and_record({.nodes = 2}, [](hemiola::Run& run) { run.barrier(); })),
+      Error);
   const auto only_computes = [](hemiola::Run& run) {
     for ([[maybe_unused]] const Examples block : run.blocks(100, 1)) run.step();
   };
-  EXPECT_THROW(profile_of(recorded({.nodes = 2}, only_computes)), Error);
+  EXPECT_FALSE(profile_of(simulate_and_record({.nodes = 2}, only_computes)).has_traffic());
 }
 
 }  // namespace

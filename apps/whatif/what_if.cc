@@ -8,6 +8,7 @@
 
 #include "hemiola/config.h"
 #include "hemiola/error.h"
+#include "whatif/recorded_job.h"
 
 namespace hemiola::whatif {
 namespace {
@@ -16,6 +17,8 @@ namespace {
 constexpr double kPayloadShare = 1448.0 / 1514;
 // Schemes whose throughputs differ by less count as equally fast.
 constexpr double kTie = 0.01;
+// Each simulation of a job reads its data again, so larger data get only the essential ones.
+constexpr uint64_t kLargeDataBytes = 200'000'000;
 
 Link default_link() {
   return {Simulation().bytes_per_second * kPayloadShare, Simulation().latency};
@@ -89,8 +92,7 @@ double fitted_overhead(const RunProfile& profile, Costs costs) {
 }
 
 // Spells the scheme as the engine does, with its default arguments, and without settings that
-// change nothing. Throws Error if it is invalid,
-// or not for a program of this kind.
+// change nothing. Throws Error if it is invalid, or not for a program of this kind.
 Scheme checked(Scheme scheme, const RunProfile& profile, size_t nodes) {
   if (scheme.name == kExact && profile.micro_batches > 0 && scheme.settings.empty()) return scheme;
   if (scheme.name == kExact) {
@@ -180,14 +182,15 @@ void rank(std::vector<Prediction>& predictions) {
   }
 }
 
-}  // namespace
-
-Answer what_if(const record::RunRecord& run, const Question& question) {
-  Answer answer{.question = question, .profile = profile_of(run)};
+void replay_with_stand_in(Answer& answer) {
   const RunProfile& profile = answer.profile;
-  answer.machines = machines_for(profile, question);
+  if (!profile.has_traffic()) {
+    throw Error(
+        "its record does not show how many rows a step uses, as under the schemes shared and "
+        "rotate; record a run on two nodes with sync.scheme=async sync.placement=static");
+  }
   const std::vector<Scheme> candidates =
-      candidates_for(profile, question, answer.machines.nodes.size());
+      candidates_for(profile, answer.question, answer.machines.nodes.size());
   if (profile.scheme_is_replayable && profile.had_fixed_nodes &&
       profile.nodes.size() <= kMaxNodes) {
     if (profile.nodes.size() > 1) {
@@ -198,6 +201,112 @@ Answer what_if(const record::RunRecord& run, const Question& question) {
   }
   for (const Scheme& scheme : candidates) {
     answer.ranking.push_back({scheme, replay(profile, scheme, answer.machines, answer.costs)});
+  }
+}
+
+// The alternatives to a built-in model's default scheme. Not all of them fit every model.
+std::vector<Scheme> usual_schemes(const Model& model) {
+  if (model.is_dense()) return {{"merge"}, {"allreduce"}, {"gossip"}, {"local(8)"}};
+  // Without a placement, such a model would rotate its partitions under every scheme of tables.
+  std::vector<std::string> placement;
+  if (model.rotates()) placement = {"sync.placement=static"};
+  return {{"rotate"}, {"merge"}, {"essp(3)", placement}, {"async", placement}};
+}
+
+// In the order that decides ties: the run's own scheme, the default, the usual ones, and those of
+// the question. Throws Error if one of the latter does not fit the job.
+std::vector<Scheme> candidates_for(const RecordedJob& job, Answer& answer) {
+  const size_t nodes = answer.machines.nodes.size();
+  std::vector<Scheme> candidates;
+  const auto add = [&](Scheme scheme) {
+    scheme.name = job.job_for(scheme, nodes).engine.scheme();
+    if (std::ranges::count(candidates, scheme) == 0) candidates.push_back(std::move(scheme));
+  };
+  const auto add_if_it_fits = [&](const Scheme& scheme) {
+    try {
+      add(scheme);
+    } catch (const Error&) {  // nobody has asked for this scheme
+    }
+  };
+  add_if_it_fits(answer.profile.scheme);
+  add({"auto"});
+  if (nodes > 1 && job.data_bytes() > kLargeDataBytes) {
+    answer.omissions.emplace_back(
+        "Other schemes are left out, because the data are large and would be read again for each. "
+        "A setting such as sync.scheme=async adds one.");
+  } else if (nodes > 1) {
+    const Job usual = job.job_for({"auto"}, nodes);
+    std::ranges::for_each(usual_schemes(*usual.model), add_if_it_fits);
+  }
+  RunProfile asked = answer.profile;
+  if (asked.scheme.name == "shared" && nodes > 1) asked.scheme = candidates[0];
+  std::ranges::for_each(requested_schemes(asked, answer.question), add);
+  return candidates;
+}
+
+// Returns why no scheme could be simulated, or else nothing.
+std::optional<std::string> simulate_job(const RecordedJob& job, Answer& answer,
+                                        const Progress& progress) {
+  const RunProfile& profile = answer.profile;
+  const std::vector<Scheme> candidates = candidates_for(job, answer);
+  for (const std::string& paths : job.data()) progress("reading " + paths);
+  std::string failure;
+  const auto simulate = [&](const Scheme& scheme, const Machines& machines,
+                            const std::string& name) -> std::optional<Throughput> {
+    progress("simulating " + name);
+    try {
+      return job.simulate(scheme, machines);
+    } catch (const Error& error) {
+      if (failure.empty()) failure = error.what();
+      answer.omissions.push_back(fmt::format("Left out {}: {}.", name, error.what()));
+      return std::nullopt;
+    }
+  };
+  for (const Scheme& scheme : candidates) {
+    if (const auto throughput = simulate(scheme, answer.machines, scheme.name)) {
+      answer.ranking.push_back({scheme, *throughput});
+    }
+  }
+  if (answer.ranking.empty()) return failure;
+  if (profile.had_all_nodes && profile.nodes.size() <= kMaxNodes) {
+    answer.replayed = simulate(profile.scheme, recorded_machines(profile), "the run as it was");
+  }
+  answer.simulates_job = true;
+  answer.data = job.data();
+  return std::nullopt;
+}
+
+// Simulates the job of a built-in model, or else falls back to the stand-in program.
+void predict_built_in(const record::RunFacts& facts, Answer& answer, const Progress& progress) {
+  std::optional<RecordedJob> job;
+  std::optional<std::string> obstacle;
+  try {
+    job.emplace(facts, answer.profile);
+  } catch (const Error& error) {
+    obstacle = error.what();
+  }
+  if (job) obstacle = simulate_job(*job, answer, progress);
+  if (!obstacle) return;
+  if (!answer.profile.has_traffic()) {
+    throw Error(fmt::format("a run under {} is predicted by simulating its job, but {}",
+                            answer.profile.scheme.name, *obstacle));
+  }
+  answer.omissions = {fmt::format(
+      "The job itself cannot be simulated, so a stand-in program replays it: {}.", *obstacle)};
+  replay_with_stand_in(answer);
+}
+
+}  // namespace
+
+Answer what_if(const record::RunRecord& run, const Question& question, const Progress& progress) {
+  Answer answer{.question = question, .profile = profile_of(run)};
+  const RunProfile& profile = answer.profile;
+  answer.machines = machines_for(profile, question);
+  const bool is_built_in = run.facts.settings.contains("model.kind");
+  if (is_built_in && (!profile.scheme_is_replayable || profile.scheme.name == "shared")) {
+    predict_built_in(run.facts, answer, progress);
+  } else {
+    replay_with_stand_in(answer);
   }
   rank(answer.ranking);
   return answer;

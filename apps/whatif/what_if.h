@@ -8,9 +8,13 @@
 //   const Answer answer = what_if(record::read_record("runs/train/3"), {.nodes = 16});
 //   print(answer.ranking[0].scheme.name, answer.ranking[0].throughput.examples_per_second);
 //
+// A built-in model under "rotate", "merge" or "shared" is not replayed. Its job is simulated itself
+// (recorded_job.h), provided that its data are still there.
+//
 // The answer is about time only. The schemes also differ in how much they learn from an example.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -48,9 +52,18 @@ struct Answer {
   // The prediction for the run as it was, if it can be replayed. The costs are fitted to it.
   std::optional<Throughput> replayed;
   std::vector<Prediction> ranking;  // the fastest first; not empty
+
+  bool simulates_job = false;          // the job itself was simulated, and `costs` does not apply
+  std::vector<std::string> data;       // the paths that the simulated job has read
+  std::vector<std::string> omissions;  // sentences on what could not be simulated, and why
 };
 
-// Throws Error if the question is invalid, or if profile_of() does.
-Answer what_if(const record::RunRecord& run, const Question& question);
+// Gets a line of text before each part of the work that may take seconds.
+using Progress = std::function<void(const std::string&)>;
+
+// Throws Error if the question is invalid, or if the record allows no prediction.
+Answer what_if(
+    const record::RunRecord& run, const Question& question,
+    const Progress& progress = [](const std::string&) {});
 
 }  // namespace hemiola::whatif

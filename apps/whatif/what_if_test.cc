@@ -25,11 +25,11 @@ Config on_other_machines(const std::string& scheme, const Answer& answer) {
 }
 
 void expect_true_predictions(const Config& base, const std::function<void(Run&)>& program) {
-  const Answer answer = what_if(recorded(base, program), kOtherMachines);
+  const Answer answer = what_if(simulate_and_record(base, program), kOtherMachines);
   ASSERT_GE(answer.ranking.size(), 3U);
   for (const auto& [scheme, predicted] : answer.ranking) {
     const Throughput truth =
-        profile_of(recorded(on_other_machines(scheme.name, answer), program)).measured;
+        profile_of(simulate_and_record(on_other_machines(scheme.name, answer), program)).measured;
     EXPECT_NEAR(predicted.examples_per_second / truth.examples_per_second, 1, 0.1) << scheme.name;
     EXPECT_NEAR(predicted.computing_share, truth.computing_share, 0.1) << scheme.name;
     EXPECT_LE(truth.examples_per_second, 1.1 * answer.ranking[0].throughput.examples_per_second);
@@ -54,7 +54,8 @@ TEST(WhatIf, It_learns_from_the_record_what_messages_cost_the_processor) {
                                      .seconds_per_message = 50e-6,
                                      .ns_per_byte = 5,
                                      .hand_over_seconds = 100e-6};
-    return recorded({.nodes = nodes, .simulation = slow_processors}, micro_batch_program(20));
+    return simulate_and_record({.nodes = nodes, .simulation = slow_processors},
+                               micro_batch_program(20));
   };
   record::RunRecord base = on(2);
   // On one machine, the time that messages take cannot be blamed on the link.
@@ -70,7 +71,7 @@ TEST(WhatIf, It_learns_from_the_record_what_messages_cost_the_processor) {
 }
 
 TEST(WhatIf, Settings_add_a_candidate_and_invalid_questions_are_refused) {
-  const record::RunRecord run = recorded({.nodes = 2}, micro_batch_program(10));
+  const record::RunRecord run = simulate_and_record({.nodes = 2}, micro_batch_program(10));
   const Answer answer = what_if(run, {.settings = {"sync.scheme=local(4)", "sync.compress=bf16"}});
   const Scheme added{"local(4)", {"sync.compress=bf16"}};
   EXPECT_EQ(std::ranges::count(answer.ranking, added, &Prediction::scheme), 1);
@@ -88,12 +89,13 @@ TEST(WhatIf, Settings_add_a_candidate_and_invalid_questions_are_refused) {
 
 TEST(WhatIf, A_run_of_one_node_or_with_a_failure_is_not_used_to_fit_costs) {
   const auto program = micro_batch_program(20);
-  const Answer alone = what_if(recorded({}, program), {.nodes = 3});
+  const Answer alone = what_if(simulate_and_record({}, program), {.nodes = 3});
   EXPECT_EQ(alone.costs.overhead, 1);
   EXPECT_GT(alone.ranking.back().throughput.examples_per_second,
             2 * alone.profile.measured.examples_per_second);
   const Answer failed =
-      what_if(recorded({.nodes = 3, .simulation = {.kills = {{2, 0.3}}}}, program), {.nodes = 1});
+      what_if(simulate_and_record({.nodes = 3, .simulation = {.kills = {{2, 0.3}}}}, program),
+              {.nodes = 1});
   EXPECT_FALSE(failed.replayed);
 }
 

@@ -79,20 +79,21 @@ std::string table_text(const Answer& answer) {
 
 std::vector<std::string> warnings_of(const Answer& answer) {
   const RunProfile& profile = answer.profile;
-  std::vector<std::string> warnings;
-  if (!profile.scheme_is_replayable) {
+  std::vector<std::string> warnings = answer.omissions;
+  if (!profile.scheme_is_replayable && !answer.simulates_job) {
     warnings.push_back(fmt::format(
         "The run's own scheme, {}, is not in the table, and may be faster than all that are. Its "
-        "messages depend on the data, so only `hemiola sim JOB.toml` can predict it.",
+        "messages depend on the data, so only a simulation of the job itself can predict it.",
         profile.scheme.name));
   }
   if (answer.replayed) {
     const double misfit =
         answer.replayed->examples_per_second / profile.measured.examples_per_second - 1;
     if (std::abs(misfit) > kTolerableMisfit) {
-      warnings.push_back(fmt::format(
-          "The replay of the run as it was is {:.0f} % too {}, so the predictions are rough.",
-          100 * std::abs(misfit), misfit > 0 ? "fast" : "slow"));
+      warnings.push_back(
+          fmt::format("The replay of the run as it was {} its throughput by {:.0f} %, so the "
+                      "predictions are rough.",
+                      misfit > 0 ? "overestimates" : "underestimates", 100 * std::abs(misfit)));
     }
   }
   return warnings;
@@ -110,13 +111,26 @@ std::string assumption_about_batch(const Answer& answer) {
   if (nodes <= profile.micro_batches) return fmt::format("The batch stays at {}.", batch);
   return fmt::format(
       "Under exact the batch stays at {}, so more than {} cannot help. Under the "
-      "other schemes you raise it to {} micro-batches, one for each node.",
+      "other schemes the replay assumes {} micro-batches, one for each node.",
       batch, nodes_text(profile.micro_batches), nodes);
+}
+
+std::vector<std::string> assumptions_about_job(const Answer& answer) {
+  std::vector<std::string> assumptions = {
+      "An example takes as long as it did, under every scheme. That is optimistic for schemes that "
+      "look up single rows, such as essp and async."};
+  if (answer.profile.nodes.size() == 1 && answer.machines.nodes.size() > 1) {
+    assumptions.emplace_back(
+        "Several nodes compute as fast as one did. A run on two nodes gives a better prediction.");
+  }
+  return assumptions;
 }
 
 std::vector<std::string> assumptions_of(const Answer& answer) {
   const RunProfile& profile = answer.profile;
-  std::vector<std::string> assumptions = {assumption_about_batch(answer)};
+  std::vector<std::string> assumptions = answer.simulates_job
+                                             ? assumptions_about_job(answer)
+                                             : std::vector{assumption_about_batch(answer)};
   assumptions.push_back(
       answer.machines.nodes.size() > profile.nodes.size()
           ? "Every node has a machine of its own, and added ones compute like the median one."
@@ -128,6 +142,11 @@ std::vector<std::string> assumptions_of(const Answer& answer) {
             ? "The links deliver what they did in the run, which may be less than they can."
             : "The run shows no limit of its links, as on one machine.");
     assumptions.back() += " --bandwidth and --latency set others.";
+  }
+  if (answer.simulates_job) {
+    assumptions.emplace_back("Messages cost the processor as much as on a typical machine.");
+    assumptions.emplace_back("Start-up, evaluations and checkpoints are left out.");
+    return assumptions;
   }
   if (profile.tables.rows_per_step > 0) {
     assumptions.push_back(
@@ -184,7 +203,9 @@ std::string answer_text(const std::string& run, const Answer& answer) {
                         speed_text(answer.replayed->examples_per_second),
                         100 * answer.replayed->computing_share);
   }
-  text += "\n" + paragraph("what if:  ", machines_text(answer)) + "\n" + table_text(answer) + "\n";
+  text += "\n";
+  for (const std::string& paths : answer.data) text += "data:     " + paths + "\n";
+  text += paragraph("what if:  ", machines_text(answer)) + "\n" + table_text(answer) + "\n";
   for (const std::string& warning : warnings_of(answer)) text += paragraph("", warning) + "\n";
   text += paragraph("",
                     "This predicts time, not quality: a scheme that waits or sends less may need "
@@ -212,7 +233,9 @@ Json answer_json(const std::string& run, const Answer& answer) {
       {"nodes", uint64_t{answer.machines.nodes.size()}},
       {"bytes_per_second", link.bytes_per_second > 0 ? Json(link.bytes_per_second) : Json()},
       {"latency", link.latency},
-      {"overhead", answer.costs.overhead},
+      {"method", std::string(answer.simulates_job ? "job" : "stand-in")},
+      {"data", list_of(answer.data)},
+      {"overhead", answer.simulates_job ? Json() : Json(answer.costs.overhead)},
       {"ranking", std::move(ranking)},
       {"warnings", list_of(warnings_of(answer))},
       {"assumptions", list_of(assumptions_of(answer))}};

@@ -28,6 +28,48 @@ def test_the_schemes_are_ranked_for_a_recorded_run(hemiola):
     assert "record" in hemiola.refused("sim", "job/1")
 
 
+def ratings_file(hemiola):
+    lines = (f"{i % 211} {i % 97} {1 + i % 5}\n" for i in range(20_000))
+    hemiola.write("ratings.txt", "".join(lines))
+    return hemiola.folder / "ratings.txt"
+
+
+@pytest.mark.parametrize("nodes", ["1", "2"])
+def test_a_built_in_model_is_simulated_itself_and_writes_nothing(hemiola, nodes):
+    data = ratings_file(hemiola)
+    settings = ["job.name=shop", "train.epochs=5"]
+    assert hemiola.run("train", "ratings.txt", *settings, "--nodes", nodes).returncode == 0
+    path = hemiola.folder / "runs/shop/1/record.json"
+    record = json.loads(path.read_text())
+    planted = dict.fromkeys(["data.cache", "checkpoint.dir", "cluster.membership_dir"], "planted")
+    record["run"]["settings"].update(planted)
+    record["run"]["written_settings"] += planted
+    path.write_text(json.dumps(record))
+    files = set(hemiola.folder.rglob("*"))
+
+    done = hemiola.run("sim", "shop", "--nodes", "4", "--bandwidth", "1Gbit", "--json")
+    assert done.returncode == 0
+    answer = json.loads(done.stdout)
+    assert (answer["method"], answer["data"]) == ("job", [str(data.resolve())])
+    assert {row["scheme"] for row in answer["ranking"]} == {"rotate", "merge", "essp(3)", "async"}
+    assert answer["recorded"]["replayed"]["examples_per_second"] > 0
+    text = hemiola.run("sim", "shop").stdout
+    assert "time, not quality" in text and "ratings.txt" in text
+    assert set(hemiola.folder.rglob("*")) == files
+
+    data.unlink()
+    assert "ratings.txt" in hemiola.refused("sim", "shop", "--nodes", "4")
+
+
+def test_without_its_data_a_run_under_merge_is_replayed_by_the_stand_in(hemiola):
+    data = ratings_file(hemiola)
+    settings = ["job.name=shop", "train.epochs=5", "sync.scheme=merge"]
+    assert hemiola.run("train", "ratings.txt", *settings, "--nodes", "2").returncode == 0
+    data.unlink()
+    answer = json.loads(hemiola.run("sim", "shop", "--json").stdout)
+    assert answer["method"] == "stand-in" and "ratings.txt" in answer["warnings"][0]
+
+
 def test_a_simulated_job_takes_its_cost_from_a_real_run(hemiola):
     guessed = hemiola.run("sim", hemiola.job)
     assert guessed.returncode == 0 and "100 ns" in guessed.stderr
