@@ -1,7 +1,15 @@
-// For tests: ordinary programs, whose simulated runs give both the records to predict from and the
-// truth to compare the predictions with.
+// Small training programs for the tests of `hemiola sim RUN`.
+//
+// A test runs one of these programs in the simulator, and makes a prediction for other machines
+// from the record of that run. It then runs the same program on those machines, again in the
+// simulator, and compares the throughput with the prediction. All times are those of the
+// simulator's virtual clock, so the results do not depend on the computer that runs the test.
+//
+// The programs learn nothing. They only call the engine as real training programs do. Every worker
+// (training thread) of a job runs the same program.
 #pragma once
 
+#include <functional>
 #include <vector>
 
 #include "hemiola/core/random.h"
@@ -11,70 +19,109 @@
 
 namespace hemiola::whatif {
 
-// The examples in one step or micro-batch. An example takes 1 ms of virtual time, so a step takes
-// 10 ms.
-inline constexpr size_t kExamples = 10;
-inline constexpr uint32_t kMicroBatches = 6;
-// The parameters of the dense model. They are so many that a replay simulates a smaller model in
-// its place (Simulation::Miniature), which the tests thus cover.
-inline constexpr size_t kValues = 70'000;
-inline constexpr double kOptimizerSeconds = 3e-3;
+// The training examples that a worker processes at once: a micro-batch in micro_batch_program(),
+// and a mini-batch in the other programs. Each example takes 1 ms, so this takes 10 ms.
+inline constexpr size_t kExamplesPerStep = 10;
+inline constexpr uint32_t kMicroBatchesPerBatch = 6;
+// The size of the dense model. A prediction simulates a model of this size with a smaller one whose
+// bytes count several times (Simulation::Miniature), so the tests cover that mechanism too.
+inline constexpr size_t kParameters = 70'000;
+inline constexpr double kOptimizerSeconds = 3e-3;  // for one update of the dense model
 
-inline std::function<void(Run&)> micro_batch_program(
-    uint64_t steps, SumPrecision precision = SumPrecision::fixed64) {
-  return [=](Run& run) {
-    std::vector<float> values(kValues, 1.0F);
-    ExactSteps exact =
-        run.exact_steps({.tensors = {{"weights", kValues}},
-                         .save = [] { return std::vector<std::span<const std::byte>>(); },
-                         .load = [](std::span<const std::byte>) {},
-                         .precision = precision,
-                         .averaged = {.values = values}});
-    for ([[maybe_unused]] const uint64_t step : exact.steps(steps)) {
-      // In exact steps every worker runs the optimizer. In local steps only a worker that has
-      // computed a micro-batch does.
-      bool runs_optimizer = !exact.is_local();
-      for ([[maybe_unused]] const uint32_t index : exact.micro_batches(kMicroBatches)) {
-        exact.contribute({.tensors = {values}, .examples = kExamples});
-        runs_optimizer = true;
-      }
-      if (runs_optimizer) run.spend(kOptimizerSeconds);
-    }
-    run.finish();
-  };
-}
-
-// Calls `train` once for each step, and then finishes the run. `steps` is the total of all workers,
-// which share the steps out among themselves.
-inline void take_steps(Run& run, size_t steps, const std::function<void()>& train) {
-  for (const Examples block : run.blocks(steps * kExamples, 5 * kExamples)) {
-    for (size_t done = 0; done < block.size(); done += kExamples) {
-      train();
-      run.step(kExamples);
-    }
+// Calls `train` in each of so many epochs, and finishes the run. With 0 epochs it calls `train`
+// once, outside of Run::epochs(), so that the record has no complete epoch.
+inline void train_and_finish(Run& run, int epochs, const std::function<void()>& train) {
+  if (epochs == 0) {
+    train();
+  } else {
+    for ([[maybe_unused]] const int epoch : run.epochs(epochs)) train();
   }
   run.finish();
 }
 
-inline void replica_program(Run& run) {
-  std::vector<float> values(kValues);
-  run.replica("weights", values);
-  take_steps(run, 300, [&] { ++values[0]; });
+// Stands for a worker's update of its own copy of the model. Each worker makes another change,
+// because the engine does not spend time on averaging copies that are equal.
+inline void update_own_copy(const Run& run, std::vector<float>& weights) {
+  weights[0] += static_cast<float>(1 + run.id());
 }
 
+struct MicroBatchTraining {
+  uint64_t batches = 0;  // in each epoch, or in the whole run if it has no epochs
+  int epochs = 0;
+  SumPrecision precision =
+      SumPrecision::fixed64;  // the number format in which gradients are summed
+};
+
+// Data-parallel training of a dense model, with the calls that a PyTorch job makes. Each batch is
+// cut into micro-batches, which are divided among the workers. By default the engine sums their
+// gradients in every batch ("exact steps"). If the job's synchronisation scheme averages models, as
+// "gossip" does, each worker instead updates its own copy of the model ("local steps").
+inline std::function<void(Run&)> micro_batch_program(MicroBatchTraining training) {
+  return [=](Run& run) {
+    std::vector<float> values(kParameters, 1.0F);  // serve as both the weights and the gradient
+    // No worker joins or resumes, so there is no state to save or load.
+    ExactSteps exact =
+        run.exact_steps({.tensors = {{"weights", kParameters}},
+                         .save = [] { return std::vector<std::span<const std::byte>>(); },
+                         .load = [](std::span<const std::byte>) {},
+                         .precision = training.precision,
+                         .averaged = {.values = values}});
+    train_and_finish(run, training.epochs, [&] {
+      for ([[maybe_unused]] const uint64_t batch : exact.steps(training.batches)) {
+        // In exact steps every worker runs the optimizer. In local steps only a worker that has
+        // computed a micro-batch does.
+        bool runs_optimizer = !exact.is_local();
+        for ([[maybe_unused]] const uint32_t index : exact.micro_batches(kMicroBatchesPerBatch)) {
+          exact.contribute({.tensors = {values}, .examples = kExamplesPerStep});
+          runs_optimizer = true;
+        }
+        if (runs_optimizer) run.spend(kOptimizerSeconds);  // advances the virtual clock
+        if (runs_optimizer && exact.is_local()) update_own_copy(run, values);
+      }
+    });
+  };
+}
+
+// Calls `train` once for each step (mini-batch) of this worker. `steps` is the total of all
+// workers. The engine hands them out on demand, in blocks of five, so a faster worker takes more.
+inline void take_steps(Run& run, size_t steps, const std::function<void()>& train) {
+  for (const Examples block : run.blocks(steps * kExamplesPerStep, 5 * kExamplesPerStep)) {
+    for (size_t done = 0; done < block.size(); done += kExamplesPerStep) {
+      train();
+      run.step(kExamplesPerStep);
+    }
+  }
+}
+
+// Each worker trains a replica, which is its own copy of a dense model, and the engine averages the
+// replicas. `steps` counts those of all workers in one epoch, or in a run without epochs.
+inline std::function<void(Run&)> replica_program(size_t steps, int epochs = 0) {
+  return [=](Run& run) {
+    std::vector<float> weights(kParameters);
+    run.replica("weights", weights);
+    train_and_finish(run, epochs,
+                     [&] { take_steps(run, steps, [&] { update_own_copy(run, weights); }); });
+  };
+}
+
+// Trains an embedding table on the parameter server. Each step reads (pulls) random rows, and adds
+// (pushes) an update to them.
 inline void table_program(Run& run) {
-  const Table table = run.table("items", {.rows = 50'000, .dim = 24});
+  constexpr size_t kRows = 50'000, kDim = 24, kRowsPerStep = 300, kSteps = 160;
+  const Table table = run.table("items", {.rows = kRows, .dim = kDim});
   Random random(static_cast<uint64_t>(run.id()));
-  std::vector<uint64_t> keys(300);
-  const std::vector<float> updates(keys.size() * 24, 1.0F);
-  take_steps(run, 160, [&] {
-    for (uint64_t& key : keys) key = random.below(50'000);
+  std::vector<uint64_t> keys(kRowsPerStep);
+  const std::vector<float> updates(kRowsPerStep * kDim, 1.0F);
+  take_steps(run, kSteps, [&] {
+    for (uint64_t& key : keys) key = random.below(kRows);
     table.pull(keys);
     table.push(keys, updates);
   });
+  run.finish();
 }
 
-// Runs the program in the simulator, and returns the record of that run.
+// Runs the program in the simulator, and returns the record of that run: the content of its
+// record.json, which says how each worker has spent its time and what the nodes have sent.
 inline record::RunRecord simulate_and_record(Config config,
                                              const std::function<void(Run&)>& program) {
   const test::TempFolder folder;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <bit>
 #include <cmath>
+#include <functional>
 #include <optional>
 #include <stop_token>
 
@@ -19,28 +20,44 @@ constexpr double kTypicalSecondsPerMessage = 5e-6, kTypicalHandOverSeconds = 10e
 constexpr uint32_t kChunkValues = 32 << 10, kWindow = 16;
 // These bound the work of a replay.
 constexpr uint64_t kSmallestMiniature = 8 << 10, kLargestShrinking = 256;
+constexpr uint64_t kMostEpochs = 6;
 constexpr double kMessageBudget = 150'000;
 constexpr double kMostKeys = 128, kMostRows = 100'000, kLargestDim = 8;
 
-// Counts the steps of all workers, and measures between two of them.
+// The steps of all workers together are divided into a warm-up and a measured part.
+struct Length {
+  uint64_t warm_up_steps = 0, measured_steps = 0;
+  // If this is not 0, the warm-up is one epoch, and the measured part consists of so many.
+  uint64_t measured_epochs = 0;
+  uint64_t exchanges = 0;  // of the whole model by each worker, in both parts; an estimate
+
+  int epochs() const { return static_cast<int>(1 + measured_epochs); }
+  uint64_t steps_in_epoch(int epoch) const {
+    return epoch == 0 ? warm_up_steps : measured_steps / measured_epochs;
+  }
+};
+
+// Measures the throughput after the warm-up, and then cancels the simulation.
 class Stopwatch {
  public:
-  Stopwatch(uint64_t first_step, uint64_t last_step) : first_(first_step), last_(last_step) {}
+  explicit Stopwatch(const Length& length) : length_(length) {}
 
   void add_computing(double seconds) { now_.computing += seconds; }
   void add_bytes(uint64_t bytes) { now_.bytes += static_cast<double>(bytes); }
   void add_step(double time) {
-    now_.time = time;
-    if (++steps_ == first_) begin_ = now_;
-    if (steps_ != last_) return;
-    end_ = now_;
-    finished_.request_stop();
+    if (length_.measured_epochs > 0) return;
+    if (++steps_ == length_.warm_up_steps) start(time);
+    if (steps_ == length_.warm_up_steps + length_.measured_steps) stop(time);
+  }
+  void end_epoch(int epoch, double time) {
+    if (epoch == 0) start(time);
+    if (epoch + 1 == length_.epochs()) stop(time);
   }
 
   std::stop_token finished() const { return finished_.get_token(); }
   // REQUIRES: it has finished.
   Throughput throughput(double examples_per_step, double workers) const {
-    const double examples = static_cast<double>(last_ - first_) * examples_per_step;
+    const double examples = static_cast<double>(length_.measured_steps) * examples_per_step;
     const double seconds = end_.time - begin_.time;
     return {
         .examples_per_second = examples / seconds,
@@ -53,16 +70,20 @@ class Stopwatch {
     double time = 0, computing = 0, bytes = 0;
   };
 
-  const uint64_t first_, last_;
+  void start(double time) {
+    begin_ = now_;
+    begin_.time = time;
+  }
+  void stop(double time) {
+    end_ = now_;
+    end_.time = time;
+    finished_.request_stop();
+  }
+
+  const Length length_;
   uint64_t steps_ = 0;
   Totals now_, begin_, end_;
   std::stop_source finished_;
-};
-
-// How long a replay runs, in *cycles*, in each of which the workers exchange their models once.
-struct Length {
-  uint64_t steps_in_cycle = 0;  // of all workers together
-  uint64_t warm_up = 0, measured = 0;
 };
 
 // Local steps with fewer micro-batches than workers have shares of very uneven sizes, and their
@@ -71,16 +92,29 @@ uint64_t steps_in_batch(const RunProfile& job, const Scheme& scheme, uint64_t wo
   return scheme.name == kExact ? job.micro_batches : std::max<uint64_t>(job.micro_batches, workers);
 }
 
-Length length_of(const RunProfile& job, const Scheme& scheme, uint64_t workers) {
+// Both parts are whole *cycles*, in each of which the workers exchange their models once.
+Length length_without_epochs(const RunProfile& job, const Scheme& scheme, uint64_t workers) {
   const uint64_t period = scheme.period();
-  if (scheme.name == kExact) {
-    return {job.micro_batches, 4, std::clamp<uint64_t>(256 / workers, 4, 32)};
+  uint64_t warm_up_cycles = 4, measured_cycles = std::clamp<uint64_t>(256 / workers, 4, 32);
+  if (scheme.name != kExact) {
+    // It takes some steps until fast workers are as far ahead as the scheme allows.
+    warm_up_cycles = std::max<uint64_t>(12 / period, 2);
+    measured_cycles = std::max<uint64_t>(std::clamp<uint64_t>(1024 / workers, 12, 64) / period, 3);
   }
-  // It takes some steps until fast workers are as far ahead as the scheme allows.
-  const uint64_t measured_steps = std::clamp<uint64_t>(1024 / workers, 12, 64);
-  return {.steps_in_cycle = period * steps_in_batch(job, scheme, workers),
-          .warm_up = std::max<uint64_t>(12 / period, 2),
-          .measured = std::max<uint64_t>(measured_steps / period, 3)};
+  const uint64_t steps_in_cycle = period * steps_in_batch(job, scheme, workers);
+  return {.warm_up_steps = warm_up_cycles * steps_in_cycle,
+          .measured_steps = measured_cycles * steps_in_cycle,
+          .exchanges = warm_up_cycles + measured_cycles};
+}
+
+// About as long as `usual`, but in epochs of `steps_in_epoch` steps.
+Length length_with_epochs(const Length& usual, uint64_t steps_in_epoch) {
+  const uint64_t epochs =
+      std::clamp<uint64_t>(usual.measured_steps / steps_in_epoch, 1, kMostEpochs);
+  return {.warm_up_steps = usual.warm_up_steps,
+          .measured_steps = epochs * steps_in_epoch,
+          .measured_epochs = epochs,
+          .exchanges = usual.exchanges + 1 + epochs};
 }
 
 // The sizes of the model that is simulated in place of the job's.
@@ -122,8 +156,7 @@ void shrink_tables(const TableTraffic& tables, double traffic, SmallModel& model
 SmallModel small_model_of(const RunProfile& job, const Length& length, uint64_t workers,
                           const Costs& costs) {
   SmallModel model;
-  const auto messages_per_chunk =
-      static_cast<double>(2 * workers * (length.warm_up + length.measured));
+  const auto messages_per_chunk = static_cast<double>(2 * workers * length.exchanges);
   const auto affordable = static_cast<uint64_t>(kMessageBudget / messages_per_chunk);
   if (job.dense_values > 0) {
     shrink_dense_values(job.dense_values, std::max({affordable, workers, uint64_t{32}}), model);
@@ -135,9 +168,11 @@ SmallModel small_model_of(const RunProfile& job, const Length& length, uint64_t 
 // The program of one worker. Its loops end when the stopwatch cancels the simulation.
 class ReplayedWorker {
  public:
-  ReplayedWorker(Run& run, const SmallModel& model, const NodeSpeed& speed, Stopwatch& stopwatch)
+  ReplayedWorker(Run& run, const SmallModel& model, const Length& length, const NodeSpeed& speed,
+                 Stopwatch& stopwatch)
       : run_(run),
         model_(model),
+        length_(length),
         speed_(speed),
         stopwatch_(stopwatch),
         random_(static_cast<uint64_t>(run.id())),
@@ -150,16 +185,11 @@ class ReplayedWorker {
                           .load = [](std::span<const std::byte>) {},
                           .precision = precision,
                           .averaged = {.values = values_}});
-    for ([[maybe_unused]] const uint64_t step : exact.steps(UINT32_MAX)) {
-      bool has_trained = false;
-      for ([[maybe_unused]] const uint32_t micro_batch : exact.micro_batches(in_batch)) {
-        compute(next_step_seconds());
-        if (exact.contribute({.tensors = {values_}, .examples = 1}))
-          stopwatch_.add_step(run_.now());
-        has_trained = true;
-      }
-      if (has_trained || !exact.is_local()) compute(speed_.optimizer_seconds);
-    }
+    const auto take_batches = [&](uint64_t count) {
+      for ([[maybe_unused]] const uint64_t step : exact.steps(count)) take_batch(exact, in_batch);
+    };
+    if (length_.measured_epochs == 0) return take_batches(UINT32_MAX);
+    for_each_epoch([&](uint64_t steps) { take_batches(steps / in_batch); });
   }
 
   void take_steps() {
@@ -168,18 +198,49 @@ class ReplayedWorker {
     if (!values_.empty()) run_.replica("model", values_);
     std::vector<uint64_t> keys(model_.keys_per_step);
     const std::vector<float> updates(keys.size() * model_.dim, 1.0F);
-    for (;;) {
+    const auto take_step = [&] {
       for (uint64_t& key : keys) key = random_.below(model_.rows);
       if (table) table->pull(keys);
       compute(next_step_seconds());
       if (table) table->push(keys, updates);
-      if (!values_.empty()) ++values_[0];  // a replica that has not changed is not averaged
+      if (!values_.empty()) change_model();
       stopwatch_.add_step(run_.now());
       run_.step(1);
+    };
+    if (length_.measured_epochs == 0) {
+      for (;;) take_step();
     }
+    // The record does not say how large the job's blocks were, so each has a single step.
+    for_each_epoch([&](uint64_t steps) {
+      for ([[maybe_unused]] const Examples block : run_.blocks(steps, 1)) take_step();
+    });
   }
 
  private:
+  // Calls `train` with the number of steps in each epoch. The loop has one more epoch than is
+  // measured, because the last one of a job ends differently.
+  void for_each_epoch(const std::function<void(uint64_t steps)>& train) {
+    for (const int epoch : run_.epochs(length_.epochs() + 1)) {
+      if (epoch > 0 && run_.is_leader()) stopwatch_.end_epoch(epoch - 1, run_.now());
+      train(length_.steps_in_epoch(epoch));
+    }
+  }
+
+  void take_batch(ExactSteps& exact, uint32_t in_batch) {
+    bool has_trained = false;
+    for ([[maybe_unused]] const uint32_t micro_batch : exact.micro_batches(in_batch)) {
+      compute(next_step_seconds());
+      if (exact.contribute({.tensors = {values_}, .examples = 1})) stopwatch_.add_step(run_.now());
+      has_trained = true;
+    }
+    if (has_trained || !exact.is_local()) compute(speed_.optimizer_seconds);
+    if (has_trained && exact.is_local() && !values_.empty()) change_model();
+  }
+
+  // Each worker changes its model differently, because the engine does not send models that have
+  // not changed, or that are equal at the end of an epoch.
+  void change_model() { values_[0] += static_cast<float>(1 + run_.id()); }
+
   // Goes through the samples in a random order, so that each is used equally often.
   double next_step_seconds() {
     if (unused_samples_.empty()) {
@@ -198,6 +259,7 @@ class ReplayedWorker {
 
   Run& run_;
   const SmallModel& model_;
+  const Length& length_;
   const NodeSpeed& speed_;
   Stopwatch& stopwatch_;
   Random random_;
@@ -227,15 +289,11 @@ Config config_of(const RunProfile& job, const Scheme& scheme, const Machines& ma
   return config;
 }
 
-}  // namespace
-
-Throughput replay(const RunProfile& job, const Scheme& scheme, const Machines& machines,
-                  const Costs& costs) {
+Throughput simulate_for(const Length& length, const RunProfile& job, const Scheme& scheme,
+                        const Machines& machines, const Costs& costs) {
   const uint64_t workers = machines.nodes.size() * job.workers;
-  const Length length = length_of(job, scheme, workers);
   const SmallModel model = small_model_of(job, length, workers, costs);
-  Stopwatch stopwatch(length.warm_up * length.steps_in_cycle,
-                      (length.warm_up + length.measured) * length.steps_in_cycle);
+  Stopwatch stopwatch(length);
   Config config = config_of(job, scheme, machines, costs);
   config.simulation.miniature = model.miniature;
   config.simulation.on_message = [&](uint64_t bytes) { stopwatch.add_bytes(bytes); };
@@ -244,7 +302,7 @@ Throughput replay(const RunProfile& job, const Scheme& scheme, const Machines& m
   try {
     simulate(config, [&](Run& run) {
       const NodeSpeed& speed = machines.nodes[static_cast<size_t>(run.id()) / job.workers];
-      ReplayedWorker worker(run, model, speed, stopwatch);
+      ReplayedWorker worker(run, model, length, speed, stopwatch);
       job.micro_batches > 0 ? worker.take_micro_batches(in_batch, job.precision)
                             : worker.take_steps();
     });
@@ -252,6 +310,40 @@ Throughput replay(const RunProfile& job, const Scheme& scheme, const Machines& m
     if (!config.cancel.stop_requested()) throw;
   }
   return stopwatch.throughput(job.examples_per_step, static_cast<double>(workers));
+}
+
+// The throughput of a job that trains `share` of its examples as in `first`, and the others as in
+// `second`.
+Throughput mixture(const Throughput& first, double share, const Throughput& second) {
+  const double first_seconds = share / first.examples_per_second;
+  const double seconds = first_seconds + (1 - share) / second.examples_per_second;
+  return {.examples_per_second = 1 / seconds,
+          .computing_share =
+              std::lerp(second.computing_share, first.computing_share, first_seconds / seconds),
+          .bytes_per_example = std::lerp(second.bytes_per_example, first.bytes_per_example, share)};
+}
+
+}  // namespace
+
+Throughput replay(const RunProfile& job, const Scheme& scheme, const Machines& machines,
+                  const Costs& costs) {
+  const uint64_t workers = machines.nodes.size() * job.workers;
+  const auto simulate = [&](const Length& length) {
+    return simulate_for(length, job, scheme, machines, costs);
+  };
+  const Length usual = length_without_epochs(job, scheme, workers);
+  if (!(job.steps_per_epoch > 0)) return simulate(usual);
+
+  // An epoch of a program with micro-batches consists of whole batches.
+  const auto unit =
+      static_cast<double>(job.micro_batches > 0 ? steps_in_batch(job, scheme, workers) : 1);
+  const double steps_in_epoch = unit * std::max(std::round(job.steps_per_epoch / unit), 1.0);
+  const auto affordable = static_cast<double>(usual.measured_steps);
+  if (steps_in_epoch <= 2 * affordable) {
+    return simulate(length_with_epochs(usual, static_cast<uint64_t>(steps_in_epoch)));
+  }
+  return mixture(simulate(length_with_epochs(usual, usual.measured_steps)),
+                 affordable / steps_in_epoch, simulate(usual));
 }
 
 }  // namespace hemiola::whatif

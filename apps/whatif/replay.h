@@ -5,6 +5,11 @@
 // engine, and lets the recorded times pass where the original computed. The protocols are the real
 // ones. The model is a miniature (Simulation::Miniature), so that its size costs neither memory nor
 // time, and the simulation ends as soon as it has measured a few cycles of the steady state.
+//
+// At the end of an epoch all workers wait for each other, and average their models if they differ.
+// So the program has epochs of the recorded length, if that is known. A long epoch would take too
+// long to simulate. Its time is that of a short one, plus that of the remaining steps at the speed
+// of a replay without epochs.
 #pragma once
 
 #include <vector>

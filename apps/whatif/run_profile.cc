@@ -186,9 +186,12 @@ TableTraffic traffic_of(const record::RunFacts& facts, const Usage& whole) {
 // In exact steps a micro-batch may be computed twice, and then only one computation counts.
 double share_of_steps_that_count(const RunRecord& run, const RunProfile& profile, double steps) {
   if (profile.scheme.name != kExact) return 1;
+  // The record counts the optimizer's steps between two batches, so it lacks the last of each
+  // epoch.
+  const double uncounted = std::max(profile.epochs, 1U);
   double batches = 0;
   for (const NodeHistory& node : histories_of(run, {})) {
-    batches = std::max(batches, node.times.optimizer_steps + 1);
+    batches = std::max(batches, node.times.optimizer_steps + uncounted);
   }
   return std::min(1.0, batches * profile.micro_batches / steps);
 }
@@ -219,6 +222,7 @@ void describe_job(const RunRecord& run, const Usage& whole, RunProfile& profile)
     profile.micro_batches = std::max(profile.micro_batches, static_cast<uint32_t>(in_batch));
   }
   profile.examples_per_step = whole.workers.examples / whole.workers.steps;
+  profile.epochs = facts.epochs;
   profile.dense_values = facts.dense_values;
   // Rotation hands out whole partitions, so its reads are not those of single rows.
   if (!rotates) profile.tables = traffic_of(facts, whole);
@@ -253,8 +257,11 @@ RunProfile profile_of(const RunRecord& run) {
   const double in_batch = profile.micro_batches > 0
                               ? profile.micro_batches
                               : static_cast<double>(run.facts.nodes) * profile.workers;
-  const TimeSpan span =
-      steady_part(run, in_batch * profile.scheme.period() / counting, profile.had_fixed_nodes);
+  if (profile.epochs > 0) profile.steps_per_epoch = steps * counting / profile.epochs;
+  const double steps_in_cycle = profile.has_measured_epoch_ends()
+                                    ? profile.steps_per_epoch
+                                    : in_batch * profile.scheme.period();
+  const TimeSpan span = steady_part(run, steps_in_cycle / counting, profile.had_fixed_nodes);
   profile.nodes = speeds_of(histories_of(run, span), profile.examples_per_step);
   profile.link = link_of(run);
 

@@ -3,7 +3,8 @@
 //
 // The beginning and the end of a run are not typical of it. Caches are cold, "diloco" starts with
 // exact steps, and averaging schemes end with an exact mean. So the figures come from the *steady
-// part*, in which about the middle three quarters of the examples were trained.
+// part*, in which about the middle three quarters of the examples were trained. If the run has
+// two or more epochs, the steady part lasts for a whole number of them, so it includes their ends.
 #pragma once
 
 #include <cstdint>
@@ -69,6 +70,9 @@ struct RunProfile {
   uint32_t workers = 1;        // in each node
   uint32_t micro_batches = 0;  // in a batch; 0 if the program has no loop over micro-batches
   double examples_per_step = 0;
+  uint32_t epochs = 0;  // that the run has completed
+  // The mean number of steps that all workers together made in an epoch; 0 if none was completed.
+  double steps_per_epoch = 0;
   uint64_t dense_values = 0;
   SumPrecision precision = SumPrecision::fixed64;
   TableTraffic tables;
@@ -80,6 +84,8 @@ struct RunProfile {
   // upper bound on the cost of a byte.
   std::optional<double> most_ns_per_byte;
 
+  // The end of a run's only epoch lies outside of the steady part.
+  bool has_measured_epoch_ends() const { return epochs >= 2; }
   // The node with the median speed; of two, the faster one.
   const NodeSpeed& typical_node() const;
   // Whether it says what a step exchanges, which the stand-in program of replay.h must know.

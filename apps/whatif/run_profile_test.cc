@@ -10,12 +10,12 @@ namespace {
 TEST(RunProfile, It_has_the_speeds_and_the_link_of_the_run) {
   const RunProfile profile = profile_of(simulate_and_record(
       {.nodes = 3, .simulation = {.latency = 2e-3, .bytes_per_second = 2e7, .speeds = {1, 0.5, 1}}},
-      micro_batch_program(20)));
+      micro_batch_program({.batches = 20})));
   EXPECT_EQ(profile.scheme.name, kExact);
-  EXPECT_EQ(profile.micro_batches, kMicroBatches);
-  EXPECT_EQ(profile.dense_values, kValues);
+  EXPECT_EQ(profile.micro_batches, kMicroBatchesPerBatch);
+  EXPECT_EQ(profile.dense_values, kParameters);
   EXPECT_EQ(profile.precision, SumPrecision::fixed64);
-  EXPECT_NEAR(profile.examples_per_step, kExamples, 0.01);
+  EXPECT_NEAR(profile.examples_per_step, kExamplesPerStep, 0.01);
   ASSERT_EQ(profile.nodes.size(), 3U);
   EXPECT_NEAR(profile.nodes[1].step_seconds, 0.02, 5e-4);
   EXPECT_NEAR(profile.typical_node().step_seconds, 0.01, 5e-4);
@@ -25,15 +25,31 @@ TEST(RunProfile, It_has_the_speeds_and_the_link_of_the_run) {
 }
 
 TEST(RunProfile, The_throughput_of_one_node_is_that_of_its_computing) {
-  const RunProfile profile = profile_of(simulate_and_record({}, micro_batch_program(20)));
-  const double expected = kMicroBatches * kExamples / (kMicroBatches * 0.01 + kOptimizerSeconds);
+  const RunProfile profile =
+      profile_of(simulate_and_record({}, micro_batch_program({.batches = 20})));
+  const double expected =
+      kMicroBatchesPerBatch * kExamplesPerStep / (kMicroBatchesPerBatch * 0.01 + kOptimizerSeconds);
   EXPECT_NEAR(profile.measured.examples_per_second, expected, 0.02 * expected);
   EXPECT_FALSE(profile.link);
 }
 
+TEST(RunProfile, It_has_the_length_of_an_epoch_if_one_was_completed) {
+  const auto steps_per_epoch = [](const std::string& scheme, int epochs) {
+    const Config config{.nodes = 3, .scheme = scheme, .simulation = {.speeds = {1, 0.2, 1}}};
+    return profile_of(
+               simulate_and_record(config, micro_batch_program({.batches = 10, .epochs = epochs})))
+        .steps_per_epoch;
+  };
+  // In exact steps, fast workers repeat micro-batches of the slow one. These do not count.
+  EXPECT_NEAR(steps_per_epoch("", 8), 10 * kMicroBatchesPerBatch, 0.5);
+  EXPECT_NEAR(steps_per_epoch("gossip", 8), 10 * kMicroBatchesPerBatch, 0.5);
+  EXPECT_NEAR(steps_per_epoch("", 1), 10 * kMicroBatchesPerBatch, 0.5);
+  EXPECT_EQ(steps_per_epoch("", 0), 0);
+}
+
 TEST(RunProfile, The_bytes_show_the_precision_of_the_sums) {
-  const auto run =
-      simulate_and_record({.nodes = 2}, micro_batch_program(20, SumPrecision::float32));
+  const auto run = simulate_and_record(
+      {.nodes = 2}, micro_batch_program({.batches = 20, .precision = SumPrecision::float32}));
   EXPECT_EQ(profile_of(run).precision, SumPrecision::float32);
 }
 

@@ -51,11 +51,17 @@ Machines machines_for(const RunProfile& profile, const Question& question) {
   return machines;
 }
 
+// Replays the part of the run in which its throughput was measured.
+Throughput replay_as_recorded(RunProfile profile, const Costs& costs) {
+  if (!profile.has_measured_epoch_ends()) profile.steps_per_epoch = 0;
+  return replay(profile, profile.scheme, recorded_machines(profile), costs);
+}
+
 // Workers that use some rows more than others, or the same row twice, send fewer bytes than the
 // replay's, which choose uniformly. The recorded bytes show by how much.
 double fitted_row_traffic(const RunProfile& profile) {
   if (profile.dense_values > 0 || !(profile.measured.bytes_per_example > 0)) return 1;
-  const Throughput uniform = replay(profile, profile.scheme, recorded_machines(profile), {});
+  const Throughput uniform = replay_as_recorded(profile, {});
   return std::clamp(profile.measured.bytes_per_example / uniform.bytes_per_example, 0.01, 100.0);
 }
 
@@ -69,8 +75,7 @@ double fitted_overhead(const RunProfile& profile, Costs costs) {
   std::array<double, kReplayed.size()> seconds_per_example{};
   for (size_t i = 0; i < kReplayed.size(); ++i) {
     costs.overhead = kReplayed[i];
-    seconds_per_example[i] =
-        1 / replay(profile, profile.scheme, recorded_machines(profile), costs).examples_per_second;
+    seconds_per_example[i] = 1 / replay_as_recorded(profile, costs).examples_per_second;
   }
   const double most = profile.most_ns_per_byte.value_or(HUGE_VAL) / kTypicalNsPerByte;
   double best = kReplayed[0], least_penalty = HUGE_VAL;
@@ -197,7 +202,7 @@ void replay_with_stand_in(Answer& answer) {
       answer.costs.row_traffic = fitted_row_traffic(profile);
       answer.costs.overhead = fitted_overhead(profile, answer.costs);
     }
-    answer.replayed = replay(profile, profile.scheme, recorded_machines(profile), answer.costs);
+    answer.replayed = replay_as_recorded(profile, answer.costs);
   }
   for (const Scheme& scheme : candidates) {
     answer.ranking.push_back({scheme, replay(profile, scheme, answer.machines, answer.costs)});

@@ -14,6 +14,10 @@ namespace {
 const Question kOtherMachines{
     .nodes = 4, .bytes_per_second = 25e6, .latency = 1e-3, .slow_nodes = {{2, 2.0}}};
 
+// The time of a short epoch depends much on how many micro-batches the slow node gets near its end,
+// which small differences in timing decide.
+constexpr double kToleranceForShortEpochs = 0.15;
+
 Config on_other_machines(const std::string& scheme, const Answer& answer) {
   Config config{.nodes = 4,
                 .scheme = scheme == kExact ? "" : scheme,
@@ -24,28 +28,61 @@ Config on_other_machines(const std::string& scheme, const Answer& answer) {
   return config;
 }
 
-void expect_true_predictions(const Config& base, const std::function<void(Run&)>& program) {
+void expect_true_predictions(const Config& base, const std::function<void(Run&)>& program,
+                             double tolerance = 0.1) {
   const Answer answer = what_if(simulate_and_record(base, program), kOtherMachines);
   ASSERT_GE(answer.ranking.size(), 3U);
   for (const auto& [scheme, predicted] : answer.ranking) {
     const Throughput truth =
         profile_of(simulate_and_record(on_other_machines(scheme.name, answer), program)).measured;
-    EXPECT_NEAR(predicted.examples_per_second / truth.examples_per_second, 1, 0.1) << scheme.name;
+    EXPECT_NEAR(predicted.examples_per_second / truth.examples_per_second, 1, tolerance)
+        << scheme.name;
     EXPECT_NEAR(predicted.computing_share, truth.computing_share, 0.1) << scheme.name;
     EXPECT_LE(truth.examples_per_second, 1.1 * answer.ranking[0].throughput.examples_per_second);
   }
 }
 
 TEST(WhatIf, It_predicts_every_scheme_for_a_program_with_micro_batches) {
-  expect_true_predictions({.nodes = 2}, micro_batch_program(70));
+  expect_true_predictions({.nodes = 2}, micro_batch_program({.batches = 70}));
 }
 
 TEST(WhatIf, It_predicts_every_scheme_for_a_program_with_a_replica) {
-  expect_true_predictions({.nodes = 2, .scheme = "allreduce"}, replica_program);
+  expect_true_predictions({.nodes = 2, .scheme = "allreduce"}, replica_program(300));
 }
 
 TEST(WhatIf, It_predicts_every_scheme_for_a_program_with_a_table) {
   expect_true_predictions({.nodes = 2, .scheme = "bsp"}, table_program);
+}
+
+TEST(WhatIf, It_predicts_every_scheme_for_short_epochs) {
+  expect_true_predictions({.nodes = 2}, micro_batch_program({.batches = 10, .epochs = 8}),
+                          kToleranceForShortEpochs);
+}
+
+TEST(WhatIf, It_predicts_every_scheme_for_short_epochs_of_a_replica) {
+  expect_true_predictions({.nodes = 2, .scheme = "allreduce"}, replica_program(100, 5));
+}
+
+TEST(WhatIf, It_predicts_short_and_long_epochs_only_if_it_replays_their_ends) {
+  // Sending the model takes as long as several batches, which diloco hides except at the end of an
+  // epoch. The longer epochs are too long to be simulated as a whole.
+  for (const auto& [batches, bytes_per_second] : {std::pair(10U, 5e6), std::pair(200U, 2.5e5)}) {
+    const auto program = micro_batch_program({.batches = batches, .epochs = 3});
+    record::RunRecord run = simulate_and_record({.nodes = 2}, program);
+    Question question = kOtherMachines;
+    question.bytes_per_second = bytes_per_second;
+    const Answer answer = what_if(run, question);
+    const double truth =
+        profile_of(simulate_and_record(on_other_machines("diloco(30)", answer), program))
+            .measured.examples_per_second;
+    const auto ratio_to_truth = [&](const RunProfile& profile) {
+      return replay(profile, {"diloco(30)"}, answer.machines, answer.costs).examples_per_second /
+             truth;
+    };
+    EXPECT_NEAR(ratio_to_truth(answer.profile), 1, kToleranceForShortEpochs) << batches;
+    run.facts.epochs = 0;  // the negative control
+    EXPECT_GT(ratio_to_truth(profile_of(run)), 1.4) << batches;
+  }
 }
 
 TEST(WhatIf, It_learns_from_the_record_what_messages_cost_the_processor) {
@@ -55,7 +92,7 @@ TEST(WhatIf, It_learns_from_the_record_what_messages_cost_the_processor) {
                                      .ns_per_byte = 5,
                                      .hand_over_seconds = 100e-6};
     return simulate_and_record({.nodes = nodes, .simulation = slow_processors},
-                               micro_batch_program(20));
+                               micro_batch_program({.batches = 20}));
   };
   record::RunRecord base = on(2);
   // On one machine, the time that messages take cannot be blamed on the link.
@@ -71,7 +108,8 @@ TEST(WhatIf, It_learns_from_the_record_what_messages_cost_the_processor) {
 }
 
 TEST(WhatIf, Settings_add_a_candidate_and_invalid_questions_are_refused) {
-  const record::RunRecord run = simulate_and_record({.nodes = 2}, micro_batch_program(10));
+  const record::RunRecord run =
+      simulate_and_record({.nodes = 2}, micro_batch_program({.batches = 10}));
   const Answer answer = what_if(run, {.settings = {"sync.scheme=local(4)", "sync.compress=bf16"}});
   const Scheme added{"local(4)", {"sync.compress=bf16"}};
   EXPECT_EQ(std::ranges::count(answer.ranking, added, &Prediction::scheme), 1);
@@ -88,7 +126,7 @@ TEST(WhatIf, Settings_add_a_candidate_and_invalid_questions_are_refused) {
 }
 
 TEST(WhatIf, A_run_of_one_node_or_with_a_failure_is_not_used_to_fit_costs) {
-  const auto program = micro_batch_program(20);
+  const auto program = micro_batch_program({.batches = 20});
   const Answer alone = what_if(simulate_and_record({}, program), {.nodes = 3});
   EXPECT_EQ(alone.costs.overhead, 1);
   EXPECT_GT(alone.ranking.back().throughput.examples_per_second,

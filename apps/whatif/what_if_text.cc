@@ -102,7 +102,7 @@ std::vector<std::string> warnings_of(const Answer& answer) {
 std::string assumption_about_batch(const Answer& answer) {
   const RunProfile& profile = answer.profile;
   if (profile.micro_batches == 0) {
-    return fmt::format("Each worker keeps its {} examples per step, and never runs out of data.",
+    return fmt::format("Each worker keeps its {} examples per step.",
                        human_count(profile.examples_per_step));
   }
   const std::string batch = fmt::format("{} micro-batches of {} examples", profile.micro_batches,
@@ -113,6 +113,16 @@ std::string assumption_about_batch(const Answer& answer) {
       "Under exact the batch stays at {}, so more than {} cannot help. Under the "
       "other schemes the replay assumes {} micro-batches, one for each node.",
       batch, nodes_text(profile.micro_batches), nodes);
+}
+
+std::string assumption_about_epochs(const RunProfile& profile) {
+  if (!(profile.steps_per_epoch > 0)) {
+    return "The record has no complete epoch, so the ends of epochs are left out. Short epochs "
+           "make the schemes that wait least slower than predicted.";
+  }
+  return fmt::format(
+      "An epoch keeps its {} examples, and all workers wait for each other at its end.",
+      human_count(profile.steps_per_epoch * profile.examples_per_step));
 }
 
 std::vector<std::string> assumptions_about_job(const Answer& answer) {
@@ -128,9 +138,10 @@ std::vector<std::string> assumptions_about_job(const Answer& answer) {
 
 std::vector<std::string> assumptions_of(const Answer& answer) {
   const RunProfile& profile = answer.profile;
-  std::vector<std::string> assumptions = answer.simulates_job
-                                             ? assumptions_about_job(answer)
-                                             : std::vector{assumption_about_batch(answer)};
+  std::vector<std::string> assumptions =
+      answer.simulates_job
+          ? assumptions_about_job(answer)
+          : std::vector{assumption_about_batch(answer), assumption_about_epochs(profile)};
   assumptions.push_back(
       answer.machines.nodes.size() > profile.nodes.size()
           ? "Every node has a machine of its own, and added ones compute like the median one."
