@@ -1,5 +1,7 @@
 #include "whatif/replay.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <bit>
 #include <cmath>
@@ -20,7 +22,7 @@ constexpr double kTypicalSecondsPerMessage = 5e-6, kTypicalHandOverSeconds = 10e
 constexpr uint32_t kChunkValues = 32 << 10, kWindow = 16;
 // These bound the work of a replay.
 constexpr uint64_t kSmallestMiniature = 8 << 10, kLargestShrinking = 256;
-constexpr uint64_t kMostEpochs = 6;
+constexpr uint64_t kMostEpochs = 6, kMostSteps = 1'000'000;
 constexpr double kMessageBudget = 150'000;
 constexpr double kMostKeys = 128, kMostRows = 100'000, kLargestDim = 8;
 
@@ -332,6 +334,11 @@ Throughput replay(const RunProfile& job, const Scheme& scheme, const Machines& m
     return simulate_for(length, job, scheme, machines, costs);
   };
   const Length usual = length_without_epochs(job, scheme, workers);
+  if (usual.warm_up_steps + usual.measured_steps > kMostSteps) {
+    throw Error(
+        fmt::format("{} makes too many steps between two exchanges to be replayed on {} workers",
+                    scheme.name, workers));
+  }
   if (!(job.steps_per_epoch > 0)) return simulate(usual);
 
   // An epoch of a program with micro-batches consists of whole batches.

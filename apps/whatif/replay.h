@@ -35,7 +35,8 @@ struct Machines {
   Link link;
 };
 
-// Equal arguments give equal results. Throws Error if the scheme does not fit the job.
+// Equal arguments give equal results. Throws Error if the scheme does not fit the job, or if a few
+// of its cycles have too many steps to be simulated.
 Throughput replay(const RunProfile& job, const Scheme& scheme, const Machines& machines,
                   const Costs& costs);
 

@@ -1,5 +1,7 @@
 #include "whatif/run_profile.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cmath>
 #include <cstdlib>
@@ -218,7 +220,12 @@ void describe_job(const RunRecord& run, const Usage& whole, RunProfile& profile)
   });
   for (const ProcessRecord& process : run.processes) {
     profile.workers = std::max(profile.workers, process.workers);
-    const double in_batch = std::clamp(process.step_times.micro_batches_per_step, 0.0, 1e6);
+    const double in_batch = std::max(process.step_times.micro_batches_per_step, 0.0);
+    if (!(in_batch <= kMaxMicroBatches)) {
+      throw Error(fmt::format(
+          "its record has {:g} micro-batches in a batch, but a replay can simulate at most {}",
+          in_batch, kMaxMicroBatches));
+    }
     profile.micro_batches = std::max(profile.micro_batches, static_cast<uint32_t>(in_batch));
   }
   profile.examples_per_step = whole.workers.examples / whole.workers.steps;

@@ -21,6 +21,9 @@ namespace hemiola::whatif {
 // The name for exact steps, which a program with micro-batches takes unless its scheme averages.
 inline constexpr std::string_view kExact = "exact";
 
+// A replay simulates every micro-batch of many batches, so larger batches would take too long.
+inline constexpr uint32_t kMaxMicroBatches = 4096;
+
 // A synchronisation scheme, and further settings of the section [sync] as "key=value".
 struct Scheme {
   std::string name;
@@ -92,7 +95,7 @@ struct RunProfile {
   bool has_traffic() const { return dense_values > 0 || tables.rows_per_step > 0; }
 };
 
-// Throws Error if the record has too few steps.
+// Throws Error if the record has too few steps, or more than kMaxMicroBatches in a batch.
 RunProfile profile_of(const record::RunRecord& run);
 
 }  // namespace hemiola::whatif

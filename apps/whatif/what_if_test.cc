@@ -125,6 +125,23 @@ TEST(WhatIf, Settings_add_a_candidate_and_invalid_questions_are_refused) {
   EXPECT_THROW(what_if(run, {.slow_nodes = {{2, 3.0}}}), Error);
 }
 
+TEST(WhatIf, A_forged_record_cannot_make_the_replay_run_for_very_long) {
+  const record::RunRecord run =
+      simulate_and_record({.nodes = 2, .scheme = "local(2)"}, micro_batch_program({.batches = 20}));
+  for (const double micro_batches : {kMaxMicroBatches + 1.0, 1e6, 1e300}) {
+    record::RunRecord large_batches = run;
+    large_batches.processes[1].step_times.micro_batches_per_step = micro_batches;
+    EXPECT_THROW(what_if(large_batches, {}), Error) << micro_batches;
+  }
+  record::RunRecord rare_exchanges = run;
+  rare_exchanges.facts.settings["sync.scheme"] = "local(60000)";
+  EXPECT_THROW(what_if(rare_exchanges, {}), Error);
+
+  record::RunRecord many_epochs = run;
+  many_epochs.facts.epochs = UINT32_MAX;
+  EXPECT_FALSE(what_if(many_epochs, {}).ranking.empty());
+}
+
 TEST(WhatIf, A_run_of_one_node_or_with_a_failure_is_not_used_to_fit_costs) {
   const auto program = micro_batch_program({.batches = 20});
   const Answer alone = what_if(simulate_and_record({}, program), {.nodes = 3});
