@@ -1,5 +1,7 @@
 #include "whatif/run_profile.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cmath>
 #include <cstdlib>
@@ -17,6 +19,7 @@ using record::RunRecord;
 
 constexpr double kSteadyFrom = 0.15, kSteadyTo = 0.9;  // shares of the examples
 constexpr double kFewestSteps = 4;
+constexpr double kLeastPresence = 0.95;  // for RunProfile::had_all_nodes
 // Up to this number of steps, the record has the duration of every one.
 constexpr double kFullySampledSteps = 63;
 constexpr double kAssumedSparseRows = 1e7;
@@ -185,9 +188,12 @@ TableTraffic traffic_of(const record::RunFacts& facts, const Usage& whole) {
 // In exact steps a micro-batch may be computed twice, and then only one computation counts.
 double share_of_steps_that_count(const RunRecord& run, const RunProfile& profile, double steps) {
   if (profile.scheme.name != kExact) return 1;
+  // The record counts the optimizer's steps between two batches, so it lacks the last of each
+  // epoch.
+  const double uncounted = std::max(profile.epochs, 1U);
   double batches = 0;
   for (const NodeHistory& node : histories_of(run, {})) {
-    batches = std::max(batches, node.times.optimizer_steps + 1);
+    batches = std::max(batches, node.times.optimizer_steps + uncounted);
   }
   return std::min(1.0, batches * profile.micro_batches / steps);
 }
@@ -214,20 +220,19 @@ void describe_job(const RunRecord& run, const Usage& whole, RunProfile& profile)
   });
   for (const ProcessRecord& process : run.processes) {
     profile.workers = std::max(profile.workers, process.workers);
-    const double in_batch = std::clamp(process.step_times.micro_batches_per_step, 0.0, 1e6);
+    const double in_batch = std::max(process.step_times.micro_batches_per_step, 0.0);
+    if (!(in_batch <= kMaxMicroBatches)) {
+      throw Error(fmt::format(
+          "its record has {:g} micro-batches in a batch, but a replay can simulate at most {}",
+          in_batch, kMaxMicroBatches));
+    }
     profile.micro_batches = std::max(profile.micro_batches, static_cast<uint32_t>(in_batch));
   }
   profile.examples_per_step = whole.workers.examples / whole.workers.steps;
+  profile.epochs = facts.epochs;
   profile.dense_values = facts.dense_values;
   // Rotation hands out whole partitions, so its reads are not those of single rows.
   if (!rotates) profile.tables = traffic_of(facts, whole);
-  if (profile.dense_values == 0 && !(profile.tables.rows_per_step > 0)) {
-    throw Error(
-        "its record does not show how many rows a step uses, as under the schemes shared and "
-        "rotate; "
-        "record a run on two nodes with sync.scheme=async sync.placement=static, or simulate the "
-        "job itself with `hemiola sim JOB.toml`");
-  }
 }
 
 }  // namespace
@@ -259,12 +264,19 @@ RunProfile profile_of(const RunRecord& run) {
   const double in_batch = profile.micro_batches > 0
                               ? profile.micro_batches
                               : static_cast<double>(run.facts.nodes) * profile.workers;
-  const TimeSpan span =
-      steady_part(run, in_batch * profile.scheme.period() / counting, profile.had_fixed_nodes);
+  if (profile.epochs > 0) profile.steps_per_epoch = steps * counting / profile.epochs;
+  const double steps_in_cycle = profile.has_measured_epoch_ends()
+                                    ? profile.steps_per_epoch
+                                    : in_batch * profile.scheme.period();
+  const TimeSpan span = steady_part(run, steps_in_cycle / counting, profile.had_fixed_nodes);
   profile.nodes = speeds_of(histories_of(run, span), profile.examples_per_step);
   profile.link = link_of(run);
 
   const Usage steady = usage_in(run, span);
+  const auto workers = static_cast<double>(profile.nodes.size() * profile.workers);
+  profile.had_all_nodes =
+      profile.had_fixed_nodes ||
+      steady.workers.total_seconds() >= kLeastPresence * workers * (span.end - span.begin);
   const double training = steady.busy_seconds() + steady.workers[Activity::communicating] +
                           steady.workers[Activity::waiting];
   const double seconds = (span.end - span.begin) * training / steady.workers.total_seconds();

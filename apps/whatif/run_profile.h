@@ -3,7 +3,8 @@
 //
 // The beginning and the end of a run are not typical of it. Caches are cold, "diloco" starts with
 // exact steps, and averaging schemes end with an exact mean. So the figures come from the *steady
-// part*, in which about the middle three quarters of the examples were trained.
+// part*, in which about the middle three quarters of the examples were trained. If the run has
+// two or more epochs, the steady part lasts for a whole number of them, so it includes their ends.
 #pragma once
 
 #include <cstdint>
@@ -19,6 +20,9 @@ namespace hemiola::whatif {
 
 // The name for exact steps, which a program with micro-batches takes unless its scheme averages.
 inline constexpr std::string_view kExact = "exact";
+
+// A replay simulates every micro-batch of many batches, so larger batches would take too long.
+inline constexpr uint32_t kMaxMicroBatches = 4096;
 
 // A synchronisation scheme, and further settings of the section [sync] as "key=value".
 struct Scheme {
@@ -63,10 +67,15 @@ struct RunProfile {
   bool scheme_is_replayable = true;
   bool ends_on_failure = false;  // cluster.on_loss = "end", under which rows have no backup
   bool had_fixed_nodes = true;   // no node has failed, left or joined
+  // Every node was present in nearly all of the steady part, so any that failed was soon replaced.
+  bool had_all_nodes = true;
 
   uint32_t workers = 1;        // in each node
   uint32_t micro_batches = 0;  // in a batch; 0 if the program has no loop over micro-batches
   double examples_per_step = 0;
+  uint32_t epochs = 0;  // that the run has completed
+  // The mean number of steps that all workers together made in an epoch; 0 if none was completed.
+  double steps_per_epoch = 0;
   uint64_t dense_values = 0;
   SumPrecision precision = SumPrecision::fixed64;
   TableTraffic tables;
@@ -78,11 +87,15 @@ struct RunProfile {
   // upper bound on the cost of a byte.
   std::optional<double> most_ns_per_byte;
 
+  // The end of a run's only epoch lies outside of the steady part.
+  bool has_measured_epoch_ends() const { return epochs >= 2; }
   // The node with the median speed; of two, the faster one.
   const NodeSpeed& typical_node() const;
+  // Whether it says what a step exchanges, which the stand-in program of replay.h must know.
+  bool has_traffic() const { return dense_values > 0 || tables.rows_per_step > 0; }
 };
 
-// Throws Error if the record has too few steps, or shows nothing that a scheme could exchange.
+// Throws Error if the record has too few steps, or more than kMaxMicroBatches in a batch.
 RunProfile profile_of(const record::RunRecord& run);
 
 }  // namespace hemiola::whatif
