@@ -32,6 +32,7 @@ bool is_known_to_have_ended(const MemberLinks& links, NodeId member, bool has_st
 void RollCall::begin_round(uint64_t heartbeat, bool recovered, Instant now) {
   first_heartbeat_ = heartbeat;
   answered_.clear();
+  last_choice_.reset();
   if (!recovered) return;
   recovering_ = true;
   changed_ = now;
@@ -44,8 +45,13 @@ void RollCall::take_answer(NodeId from, uint64_t heartbeat) {
 std::optional<Survivors> RollCall::decide(const LinkReport& own, bool has_state, Instant now) {
   const auto known = gather(own, has_state);
   if (!known) return std::nullopt;
-  note_failed_links(*known, now);
-  Survivors survivors = choose_survivors(membership_, *known);
+  const Connectivity* before = last_choice_ ? &last_choice_->first : nullptr;
+  if (!before || before->reports != known->reports || before->ended != known->ended ||
+      before->recent_rings.size() != known->recent_rings.size()) {
+    note_failed_links(*known, now);
+    last_choice_ = {*known, choose_survivors(membership_, *known)};
+  }
+  Survivors survivors = last_choice_->second;
   if (options_.sabotage == ClusterSabotage::ignores_quorum) survivors.possibly_running = 0;
   if (now - changed_ < time_to_wait(survivors, own)) return std::nullopt;
   return survivors;

@@ -63,6 +63,8 @@ class RollCall {
   std::set<std::pair<NodeId, NodeId>> failed_links_;  // as of the last call of decide()
   Instant changed_;                                   // when any link last failed or recovered
   bool recovering_ = false;
+  // The last choice, and what it was made from. decide() is called for every heartbeat.
+  std::optional<std::pair<Connectivity, Survivors>> last_choice_;
 };
 
 // True if the node's own links leave it with fewer than half of the members that may be running.

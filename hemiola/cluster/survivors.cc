@@ -12,8 +12,9 @@ namespace hemiola {
 namespace {
 
 // The search is exponential in the number of nodes to remove. Its first candidate is the greedy
-// choice, so stopping early still gives a valid one.
-constexpr int kMaxCandidates = 1024;
+// choice, so stopping early still gives a valid one. Each candidate takes time for every failed
+// link, and the event loop must not be held up, so with many links there are fewer candidates.
+constexpr size_t kMaxCandidates = 1024, kMaxCandidatesTimesLinks = 32 * kMaxCandidates;
 
 using NodeSet = std::set<NodeId>;
 
@@ -108,7 +109,8 @@ class CoverSearch {
 
   // Either the node with the most failed links goes, or all the nodes that it has lost go.
   void search(const NodeSet& removed) {
-    if (candidates_ >= kMaxCandidates) return;
+    if (candidates_ >= kMaxCandidates || candidates_ * failed_.size() >= kMaxCandidatesTimesLinks)
+      return;
     std::map<NodeId, NodeSet> lost;
     for (const auto& [a, b] : failed_) {
       if (removed.contains(a) || removed.contains(b)) continue;
@@ -156,7 +158,7 @@ class CoverSearch {
   NodeSet ended_;   // the unreachable nodes that are known to have ended
   Links failed_;    // between nodes that are not unreachable
   Links doubtful_;  // the same, with the overdue ones
-  int candidates_ = 0;
+  size_t candidates_ = 0;
   NodeSet best_;
   std::optional<Cost> best_cost_;
 };
