@@ -16,7 +16,8 @@ constexpr int64_t kDecayPercent = 2;  // how much the longest gap decays with ea
 
 SilenceVerdict judge_silence(NodeId peer, const PeerHistory& history, Instant now,
                              const ClusterOptions& o) {
-  const Duration silence = now - history.heard - o.busy_allowance;
+  if (history.expected != Expectation::heartbeats) return {};
+  const Duration silence = now - std::max(history.heard, history.expected_since) - o.busy_allowance;
   const std::string fact = name_of(peer) + " is silent for " + text_of(now - history.heard);
   if (o.on_silence == OnSilence::remove) {
     const Duration usual{kLimitOverUsualGap * history.longest.ns};
@@ -33,20 +34,32 @@ SilenceVerdict judge_silence(NodeId peer, const PeerHistory& history, Instant no
   return {Silence::warn, fact + ": waiting for it"};
 }
 
+void FailureDetector::expect(NodeId peer, Expectation expected, Instant now) {
+  const auto at = peers_.find(peer);
+  if (at == peers_.end() || at->second.expected == expected) return;
+  PeerHistory& history = at->second;
+  if (history.expected == Expectation::answer && expected == Expectation::nothing) return;
+  if (history.expected == Expectation::nothing) history.heard = now;
+  history.expected = expected;
+  history.expected_since = now;
+}
+
 std::optional<std::string> FailureDetector::heard(NodeId peer, Instant now) {
   const auto at = peers_.find(peer);
-  if (at == peers_.end()) return std::nullopt;
+  if (at == peers_.end() || at->second.expected == Expectation::nothing) return std::nullopt;
   const PeerHistory before = at->second;
   const Duration faded{before.longest.ns * (100 - kDecayPercent) / 100};
   at->second = {now, {}, std::max(now - before.heard, faded)};
+  if (before.expected == Expectation::answer) at->second.expected = Expectation::nothing;
   if (before.logged_silence == Duration{}) return std::nullopt;
   return name_of(peer) + " answers again after " + text_of(now - before.heard);
 }
 
 bool FailureDetector::is_overdue(NodeId peer, Instant now) const {
-  const auto heard = last_heard(peer);
-  return heard &&
-         (now - *heard - options_.busy_allowance).ns >= kOverdueBeats * options_.heartbeat.ns;
+  const auto at = peers_.find(peer);
+  return at != peers_.end() && at->second.expected != Expectation::nothing &&
+         (now - at->second.heard - options_.busy_allowance).ns >=
+             kOverdueBeats * options_.heartbeat.ns;
 }
 
 std::optional<Instant> FailureDetector::last_heard(NodeId peer) const {
@@ -62,6 +75,7 @@ FailureDetector::Findings FailureDetector::judge(Instant now) {
     findings.absence = gap - options_.heartbeat;
     for (auto& [peer, history] : peers_) {
       history.heard = std::min(now, history.heard + findings.absence);
+      history.expected_since = std::min(now, history.expected_since + findings.absence);
     }
     if (gap >= options_.silence_warn + options_.busy_allowance) {
       findings.held_up = "this node was held up for " + text_of(gap);

@@ -16,11 +16,20 @@
 
 namespace hemiola {
 
+// What a node expects of a peer (heartbeat_plan.h).
+enum class Expectation : uint8_t {
+  heartbeats,  // regularly; a long silence is a failure
+  answer,      // to a probe; without one the peer is overdue, but has not failed
+  nothing
+};
+
 // What is known of one peer.
 struct PeerHistory {
   Instant heard;            // when it was last heard, or its link came up
   Duration logged_silence;  // the silence that was last logged; 0: none since it was heard
   Duration longest;         // the longest gap between its heartbeats; it decays over time
+  Expectation expected = Expectation::heartbeats;
+  Instant expected_since;  // a silence counts as a failure only from then on
 };
 
 enum class Silence : uint8_t { none, warn, failed };
@@ -43,6 +52,9 @@ class FailureDetector {
 
   void watch(NodeId peer, Instant now) { peers_[peer] = {now, {}, {}}; }
   void forget(NodeId peer) { peers_.erase(peer); }
+
+  // Does nothing unless the peer is watched. Expecting nothing does not cancel an open probe.
+  void expect(NodeId peer, Expectation expected, Instant now);
 
   // Records a heartbeat. Returns a line for the log if it ends a silence that was logged.
   std::optional<std::string> heard(NodeId peer, Instant now);

@@ -88,7 +88,7 @@ using HeartbeatForm =
     Form<Heartbeat, &Heartbeat::number, &Heartbeat::elapsed, &Heartbeat::blocks_wait_for,
          &Heartbeat::reduce_waits_for, &Heartbeat::finish_waits_for, &Heartbeat::instance,
          &Heartbeat::shutting_down, &Heartbeat::reads, &Heartbeat::waited, &Heartbeat::links,
-         &Heartbeat::roll_call, &Heartbeat::answers>;
+         &Heartbeat::roll_call, &Heartbeat::answers, &Heartbeat::alert>;
 Bytes Heartbeat::encode() const { return HeartbeatForm::write(*this); }
 std::optional<Heartbeat> Heartbeat::decode(const Bytes& body) { return HeartbeatForm::read(body); }
 

@@ -89,12 +89,13 @@ struct LinkState {
   Reception outbound = Reception::good;  // how the peer last said that it hears this node
 
   Reception worst() const { return inbound > outbound ? inbound : outbound; }
+  bool operator==(const LinkState&) const = default;
 };
 // A node's links that are not good in both directions; usually none.
 using LinkReport = std::vector<LinkState>;
 
-// Sent regularly on every link. The leader's heartbeats also say how long the job has run and what
-// the workers are waiting for.
+// Sent regularly on the links that heartbeat_plan.h chooses. The leader's heartbeats also say how
+// long the job has run and what the workers are waiting for.
 struct Heartbeat {
   uint64_t number = 0;
   Duration elapsed;
@@ -108,6 +109,7 @@ struct Heartbeat {
   LinkReport links;
   bool roll_call = false;  // asks the receiver for a heartbeat at once (roll_call.h)
   uint64_t answers = 0;    // the number of the heartbeat that asked for this one; 0: none did
+  bool alert = false;      // from the leader: all links must carry heartbeats (heartbeat_plan.h)
 
   Bytes encode() const;
   static std::optional<Heartbeat> decode(const Bytes& body);

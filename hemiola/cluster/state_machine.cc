@@ -37,6 +37,7 @@ ClusterStateMachine::ClusterStateMachine(ClusterOptions options)
     : options_(std::move(options)),
       connections_(options_, static_cast<uint64_t>(Tag::dial)),
       detector_(options_),
+      heartbeat_plan_(options_),
       link_monitor_(options_, membership_, detector_),
       status_(options_),
       calls_(options_, membership_) {
@@ -133,15 +134,53 @@ void ClusterStateMachine::tick(Instant now, Outbox& out) {
 
 Heartbeat ClusterStateMachine::next_heartbeat(Instant now) {
   Heartbeat heartbeat = status_.next_heartbeat(coordinates());
-  if (tracks_members()) heartbeat.links = link_monitor_.links().report(membership_, now);
+  if (!tracks_members()) return heartbeat;
+  const MemberLinks& links = link_monitor_.links();
+  heartbeat.links = links.report(membership_, now);
+  if (leader() != options_.self || !heartbeat_plan_.is_large(membership_)) return heartbeat;
+  if (phase_ == Phase::running && !(heartbeat.links.empty() && links.all_good())) {
+    heartbeat_plan_.note_trouble(now);
+  }
+  heartbeat.alert = (phase_ != Phase::running || heartbeat_plan_.leader_calls_alert(now)) &&
+                    options_.sabotage != ClusterSabotage::never_alerts;
   return heartbeat;
 }
 
+bool ClusterStateMachine::is_on_alert(Instant now) const {
+  if (!heartbeat_plan_.is_large(membership_) || phase_ != Phase::running) return true;
+  if (leader() == options_.self || status_.leader_status().alert) return true;
+  return link_monitor_.failed_peers().contains(leader()) || detector_.is_overdue(leader(), now);
+}
+
+std::vector<NodeId> ClusterStateMachine::choose_heartbeat_peers(Instant now) {
+  std::set<NodeId> left_alone;
+  if (!is_on_alert(now)) {
+    for (size_t position = 1; position < membership_.parties(); ++position) {
+      left_alone.insert(membership_.party(position).node);
+    }
+  }
+  std::vector<NodeId> peers;
+  for (const NodeId peer : connections_.connected()) {
+    const bool chosen = !left_alone.contains(peer);
+    detector_.expect(peer, chosen ? Expectation::heartbeats : Expectation::nothing, now);
+    if (chosen) peers.push_back(peer);
+  }
+  return peers;
+}
+
 void ClusterStateMachine::send_heartbeats(Instant now, Outbox& out) {
+  const std::vector<NodeId> peers = choose_heartbeat_peers(now);
   Heartbeat heartbeat = next_heartbeat(now);
   heartbeat.roll_call = link_monitor_.holds_roll_call();
   const Bytes body = heartbeat.encode();
-  for (const NodeId peer : connections_.connected()) out.send(peer, Kind::heartbeat, body);
+  for (const NodeId peer : peers) out.send(peer, Kind::heartbeat, body);
+  if (is_on_alert(now) || options_.sabotage == ClusterSabotage::never_probes) return;
+  heartbeat.roll_call = true;
+  for (const NodeId peer : heartbeat_plan_.next_probes(membership_)) {
+    if (!connections_.is_connected(peer)) continue;
+    detector_.expect(peer, Expectation::answer, now);
+    out.send(peer, Kind::heartbeat, heartbeat.encode());
+  }
 }
 
 void ClusterStateMachine::on_heartbeat(NodeId from, Generation generation, Heartbeat heartbeat,
@@ -158,7 +197,10 @@ void ClusterStateMachine::on_heartbeat(NodeId from, Generation generation, Heart
   if (membership_.has(from) && !membership_.has(from, heartbeat.instance)) return;
   status_.set_waited(from, heartbeat.waited);
   status_.set_loading(from, heartbeat.reads);
-  if (from == leader()) status_.set_leader_status(std::move(heartbeat), now);
+  if (from != leader()) return;
+  const bool alert_begins = heartbeat.alert && !status_.leader_status().alert;
+  status_.set_leader_status(std::move(heartbeat), now);
+  if (alert_begins) choose_heartbeat_peers(now);
 }
 
 void ClusterStateMachine::check_silent_peers(Instant now, Outbox& out) {

@@ -36,7 +36,8 @@
 // nodes, such as etcd, that holds the membership.
 //
 // This class holds the node's phase and decides. The records behind its decisions are kept by
-// PeerConnections, FailureDetector, LinkMonitor, StoreMonitor, NodeStatus and WorkerCalls.
+// PeerConnections, FailureDetector, HeartbeatPlan, LinkMonitor, StoreMonitor, NodeStatus and
+// WorkerCalls.
 #pragma once
 
 #include <map>
@@ -49,6 +50,7 @@
 #include "hemiola/cluster/calls.h"
 #include "hemiola/cluster/coordinator.h"
 #include "hemiola/cluster/failure_detector.h"
+#include "hemiola/cluster/heartbeat_plan.h"
 #include "hemiola/cluster/link_monitor.h"
 #include "hemiola/cluster/messages.h"
 #include "hemiola/cluster/node_status.h"
@@ -148,6 +150,10 @@ class ClusterStateMachine : public StateMachine {
   void begin(Instant now, Outbox& out);
   void tick(Instant now, Outbox& out);
   Heartbeat next_heartbeat(Instant now);
+  // Whether this node now exchanges heartbeats with all others, and not only with the leader.
+  bool is_on_alert(Instant now) const;
+  // Tells the failure detector from whom to expect heartbeats, and returns those peers.
+  std::vector<NodeId> choose_heartbeat_peers(Instant now);
   void send_heartbeats(Instant now, Outbox& out);
   void check_silent_peers(Instant now, Outbox& out);
 
@@ -206,6 +212,7 @@ class ClusterStateMachine : public StateMachine {
 
   PeerConnections connections_;
   FailureDetector detector_;
+  HeartbeatPlan heartbeat_plan_;
   LinkMonitor link_monitor_;
   StoreMonitor store_;
   NodeStatus status_;

@@ -124,6 +124,7 @@ void ClusterStateMachine::adopt(Membership membership, Instant now, Outbox& out)
   joining_.logged_wait = {};
   readiness_ = {};
   rebalancing_ = {};
+  heartbeat_plan_.end_alert();
   out.notify(MembershipChanged{membership_});
   // Of two nodes, the one with the higher number makes the connection. The address is compared
   // because a new process may have replaced the one that this node is still dialling.

@@ -84,6 +84,46 @@ TEST(Partitions, They_cost_no_healthy_node_and_no_row_that_a_majority_holds) {
   EXPECT_GT(viable, todo.size() / 2);
 }
 
+// So many nodes that most links carry only an occasional probe (cluster/heartbeat_plan.h).
+constexpr uint32_t kLargeJob = 12;
+
+TEST(Partitions, They_cost_a_large_job_no_more_than_a_small_one) {
+  Yard yard;
+  const Seeds todo = seeds(20, 200);
+  for (const uint64_t seed : todo) {
+    Trial trial = partition_trial(seed, seed % 4 == 0 ? kLargeJob : 0);
+    trial.counts_as_large = true;
+    trial.aloud = todo.size() == 1;
+    ASSERT_EQ(needless_damage(trial, yard.run(trial)), "") << to_string(trial) << "\n"
+                                                           << replay(seed);
+  }
+}
+
+TEST(Partitions, A_large_job_that_is_never_put_on_alert_is_caught) {
+  Yard yard;
+  bool caught = false;
+  for (uint64_t seed = 1; seed <= 100 && !caught; ++seed) {
+    Trial trial = partition_trial(seed);
+    trial.counts_as_large = true;
+    trial.sabotage = ClusterSabotage::never_alerts;
+    caught = !needless_damage(trial, yard.run(trial)).empty();
+  }
+  EXPECT_TRUE(caught);
+}
+
+TEST(Partitions, Probes_find_a_link_that_is_silent_in_one_direction) {
+  for (const auto sabotage : {ClusterSabotage::none, ClusterSabotage::never_probes}) {
+    Trial trial = partition_trial(1, kLargeJob);
+    trial.sabotage = sabotage;
+    trial.partition = {Shape::partial, sim::Partition::Symptom::silence,
+                       Instant{milliseconds(100).ns}, seconds(30)};
+    trial.partition->cuts.emplace(NodeId{9}, NodeId{5});
+    const Outcome outcome = Yard().run(trial);
+    EXPECT_EQ(needless_damage(trial, outcome), "");
+    EXPECT_EQ(outcome.fenced, sabotage == ClusterSabotage::none ? 1u : 0u);
+  }
+}
+
 TEST(Partitions, Without_half_of_the_members_nobody_is_removed_and_the_job_goes_on_afterwards) {
   using Symptom = sim::Partition::Symptom;
   for (const Symptom symptom : {Symptom::silence, Symptom::timeout}) {

@@ -96,7 +96,8 @@ class TrialRun {
 };
 
 Config TrialRun::config() {
-  const double ns_per_example = trial_.counts() ? kNsPerCounted : kNsPerPass / examples();
+  const double ns_per_example =
+      trial_.scale() * (trial_.counts() ? kNsPerCounted : kNsPerPass / examples());
   return config_for(job_, {.writes_files = false,
                            .output = {.quiet = true, .log = nullptr},
                            .listener = [this](const RunEvent& event) { watch_.on_event(event); },
@@ -110,6 +111,7 @@ ClusterOptions TrialRun::cluster_options(const Life& life) const {
   o.allow_row_reset = true;  // the oracles decide whether a loss could have been avoided
   o.join_timeout = kJoinTimeout;
   o.sabotage = trial_.sabotage;
+  if (trial_.counts_as_large) o.most_nodes_always_alert = 2;
   return o;
 }
 

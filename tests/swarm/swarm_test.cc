@@ -2,6 +2,7 @@
 //
 //   swarm_test --for=SECONDS          as many seeds as the time allows; 0: without end
 //   swarm_test --copying              runs all random jobs at the copying level of the API
+//   swarm_test --nodes=64             sets the size of the jobs in the test of large jobs
 //   swarm_test --trace                with --seeds=1: prints every event to standard error
 #include "tests/swarm/swarm.h"
 
@@ -127,6 +128,39 @@ TEST(Swarm, A_job_is_done_right_whatever_happens_to_its_nodes) {
   EXPECT_GT(sum.views, 2 * sum.seeds);  // otherwise the faults would not have the intended effect
   EXPECT_GT(sum.faults[sim::Fault::Kind::store_forgets], sum.seeds / 10);
   EXPECT_LT(sum.lost, sum.seeds / 20);
+}
+
+std::string what_went_wrong(const Trial& trial, Yard& yard) {
+  const Outcome outcome = yard.run(trial);
+  if (!outcome.wrong.empty()) return outcome.wrong;
+  const std::string missed = rows_missed(trial, outcome);
+  return missed.empty() ? unlearnt(trial, outcome, yard) : missed;
+}
+
+TEST(Swarm, Small_jobs_are_done_right_with_the_heartbeats_of_a_large_job) {
+  Yard yard;
+  const Seeds todo = seeds(20, 300);
+  for (const uint64_t seed : todo) {
+    Trial trial = random_trial(seed, static_cast<uint32_t>(4 + seed % 3));
+    trial.counts_as_large = true;
+    trial.aloud = todo.size() == 1;
+    ASSERT_EQ(what_went_wrong(trial, yard), "") << to_string(trial) << "\n" << replay(seed);
+  }
+}
+
+TEST(SlowSwarm, A_large_job_is_done_right_whatever_happens_to_its_nodes) {
+  Yard yard;
+  const auto nodes = flag("--nodes=");
+  const Seeds todo = seeds(2, 5);
+  for (const uint64_t seed : todo) {
+    Trial trial = random_trial(seed, nodes ? static_cast<uint32_t>(std::atoi(nodes->data())) : 64);
+    trial.aloud = todo.size() == 1;
+    const Clock clock;
+    EXPECT_EQ(what_went_wrong(trial, yard), "") << to_string(trial) << "\n" << replay(seed);
+    std::printf("  seed %lu, %s under %s: %.1f s\n", seed, trial.model.c_str(),
+                trial.scheme.c_str(), clock.seconds());
+    std::fflush(stdout);
+  }
 }
 
 // A leave starts the first move. The ledger finds each loss that no node has said.

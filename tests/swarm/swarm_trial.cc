@@ -95,7 +95,8 @@ void draw_faults(Trial& trial, Random& random) {
   o.nodes = trial.nodes;
   o.horizon = seconds(random.uniform(3, 15));
   o.longest = random.chance(0.5) ? milliseconds(300) : seconds(6);
-  o.faults_per_node = random.uniform(0.5, 2);
+  // A large job gets as many faults as one of eight nodes.
+  o.faults_per_node = random.uniform(0.5, 2) * std::min(1.0, 8.0 / trial.nodes);
   o.drops = random.chance(0.5);
   o.cuts = random.chance(0.5);
   o.clogs = random.chance(0.5);
@@ -148,12 +149,13 @@ void draw_level(Trial& trial) {
   if (random.chance(trial.counts() ? 0.5 : 0.25)) trial.use_copying_level();
 }
 
-Trial counting_trial(uint64_t seed) {
+Trial counting_trial(uint64_t seed, uint32_t nodes) {
   Random random(mix(seed, 0x636f756e74));
   Trial trial;
   trial.seed = seed;
   trial.model = "counts";
   trial.nodes = static_cast<uint32_t>(2 + random.below(4));
+  if (nodes > 0) trial.nodes = nodes;
   trial.workers = static_cast<uint32_t>(1 + random.below(2));
   draw_tables(trial, random);
   trial.compress = "none";  // codecs would not keep whole numbers
@@ -171,19 +173,20 @@ Trial counting_trial(uint64_t seed) {
   return trial;
 }
 
-Trial partition_trial(uint64_t seed) {
+Trial partition_trial(uint64_t seed, uint32_t nodes) {
   Random random(mix(seed, 0x73706c6974));
   Trial trial = counting_trial(seed);
   trial.be_calm();
   trial.nodes = static_cast<uint32_t>(3 + random.below(4));
+  if (nodes > 0) trial.nodes = nodes;
   const Instant at{seconds(random.uniform(0.01, 0.5)).ns};
   trial.partition = sim::random_partition(random, trial.nodes, at, seconds(random.uniform(1, 20)));
   return trial;
 }
 
-Trial random_trial(uint64_t seed) {
+Trial random_trial(uint64_t seed, uint32_t nodes) {
   if (seed % 5 == 0) {
-    Trial trial = counting_trial(seed);
+    Trial trial = counting_trial(seed, nodes);
     draw_level(trial);
     return trial;
   }
@@ -192,6 +195,7 @@ Trial random_trial(uint64_t seed) {
   trial.seed = seed;
   trial.model = random.chance(0.5) ? "mf" : "linear";
   trial.nodes = static_cast<uint32_t>(2 + random.below(4));
+  if (nodes > 0) trial.nodes = nodes;
   trial.workers = static_cast<uint32_t>(1 + random.below(2));
   draw_scheme(trial, random);
   draw_faults(trial, random);
@@ -211,6 +215,7 @@ std::string to_string(const Trial& t) {
   if (!t.averages() && t.large()) text += ", large";
   if (!t.averages() && t.copying && t.sparse) text += ", sparse";
   if (!t.averages() && t.tiny_cache) text += ", tiny cache";
+  if (t.counts_as_large) text += ", heartbeats of a large job";
   if (!t.topology.empty()) text += ", " + t.topology;
   if (t.compress != "none") text += ", " + t.compress;
   text += ", " + std::to_string(t.nodes) + "+" + std::to_string(t.newcomers) + " nodes x " +
@@ -251,6 +256,9 @@ Job job_of(const Trial& trial) {
                           bounded ? "train.learning_rate=0.15" : "train.learning_rate=1"}) {
       set(s);
     }
+  }
+  if (trial.scale() > 1 && !text.last("data.examples").empty()) {
+    set("data.examples=" + std::to_string(trial.scale() * std::stoul(text.last("data.examples"))));
   }
   set("train.epochs=" + std::to_string(trial.epochs));
   set("train.save=false");

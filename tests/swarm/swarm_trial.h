@@ -32,6 +32,8 @@ struct Trial {
   bool tiny_cache = false;  // a node caches only two rows of other nodes
   bool sparse = false;      // at the copying level: the tables are sparse, with 64-bit ids as keys
   uint32_t nodes = 3;
+  // Even with three nodes, heartbeats are sent as in a large job (cluster/heartbeat_plan.h).
+  bool counts_as_large = false;
   // Further nodes that join later. Each is started by an entry of the kind `restart` in `faults`.
   uint32_t newcomers = 0;
   uint32_t workers = 1;  // on each node
@@ -71,6 +73,8 @@ struct Trial {
   // Whether its tables count as large, so that their rows are copied between nodes in the
   // background while training continues.
   bool large() const { return seed % 2 == 1; }
+  // A job of many nodes has this many times the data, so that it lasts as long as a small one.
+  uint32_t scale() const { return nodes > 16 ? nodes / 4 : 1; }
   bool counts() const { return model == "counts"; }
   bool has_exact_table() const { return copying && counts() && placement == "static"; }
   bool averages() const;  // whether workers average their own models and share no tables
@@ -79,12 +83,13 @@ struct Trial {
 // Moves some trials to the copying level, and changes none of their other choices.
 void draw_level(Trial& trial);
 // Draws a trial of any kind. For one seed in five it is a counting trial, whose model is "counts".
-Trial random_trial(uint64_t seed);
+// Unless `nodes` is given, it has 2 to 5.
+Trial random_trial(uint64_t seed, uint32_t nodes = 0);
 // A counting trial with two copies of each row. Nodes die one after the other, each as soon
 // as the job has recovered from the previous failure.
-Trial counting_trial(uint64_t seed);
+Trial counting_trial(uint64_t seed, uint32_t nodes = 0);
 // A counting trial with two copies of each row, whose only fault is a partition of the network.
-Trial partition_trial(uint64_t seed);
+Trial partition_trial(uint64_t seed, uint32_t nodes = 0);
 std::string to_string(const Trial& trial);
 Job job_of(const Trial& trial);
 

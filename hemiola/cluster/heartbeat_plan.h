@@ -1,0 +1,69 @@
+// Decides which links carry heartbeats, so that a large job does not need n² of them.
+//
+// In a small job every node sends heartbeats to every other. In a large one that is done only while
+// something is wrong. The job is then *on alert*, and otherwise *calm*:
+//
+//  - The leader, the node that coordinates the job, always exchanges heartbeats with all members.
+//    So it notices any node that stops, and all notice if it stops itself.
+//  - In a calm job each other node *probes* a few members with each heartbeat, in turn: it asks
+//    them for an answer. So every link is tested in both directions from time to time.
+//  - A probe that stays unanswered is no failure, because it may wait behind data on a slow link.
+//    The node only reports the link to the leader as overdue.
+//  - If any link is overdue or has failed, the leader's heartbeats put the job on alert. A node
+//    that misses the leader does not wait to be told.
+//
+// A node therefore judges a link as failed only while all nodes send heartbeats on all links, and
+// the decision of who is removed (roll_call.h) has the same evidence as in a small job. What
+// differs is the delay until a silent link between two healthy nodes is noticed: up to one round of
+// probes, which takes a second for each 16 members.
+#pragma once
+
+#include <algorithm>
+#include <optional>
+#include <vector>
+
+#include "hemiola/cluster/options.h"
+#include "hemiola/core/membership.h"
+
+namespace hemiola {
+
+class HeartbeatPlan {
+ public:
+  // `options` must outlive this.
+  explicit HeartbeatPlan(const ClusterOptions& options) : options_(options) {}
+
+  // Whether a job with this membership is ever calm.
+  bool is_large(const Membership& membership) const {
+    return options_.survives_failures && membership.parties() > options_.most_nodes_always_alert;
+  }
+
+  // On the leader: some link is overdue or has failed. The alert outlasts that, because a node that
+  // has just begun to watch a link needs some heartbeats to find it overdue.
+  void note_trouble(Instant now) {
+    alert_until_ = now + Duration{kHeartbeatsOfAlert * options_.heartbeat.ns};
+  }
+  void end_alert() { alert_until_.reset(); }
+  bool leader_calls_alert(Instant now) const { return alert_until_ && now < *alert_until_; }
+
+  // The members to probe now. An answer tests both directions, so each node probes only the half of
+  // the members that follow it.
+  std::vector<NodeId> next_probes(const Membership& membership) {
+    const size_t own = *membership.position_of(options_.self), half = membership.parties() / 2;
+    std::vector<NodeId> probes;
+    for (size_t i = 0; i < std::min(kProbes, half); ++i) {
+      const size_t position = (own + 1 + probes_so_far_++ % half) % membership.parties();
+      if (position != 0) probes.push_back(membership.party(position).node);
+    }
+    return probes;
+  }
+
+ private:
+  static constexpr size_t kProbes = 2;
+  static constexpr int64_t kHeartbeatsOfAlert = 6;
+
+  const ClusterOptions& options_;
+  std::optional<Instant> alert_until_;
+  size_t probes_so_far_ = 0;
+};
+
+}  // namespace hemiola
