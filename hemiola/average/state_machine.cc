@@ -226,12 +226,11 @@ void AverageStateMachine::on_idle(const Envelope& message) {
 }
 
 // Announces that a worker is idle once no exchange that it began is in flight. A node that has
-// received this announcement for every worker therefore knows that nothing is in flight. Under
-// `merge` every round involves all nodes, so it is enough to inform node 0, which informs the
-// others.
+// received this announcement for every worker therefore knows that nothing is in flight. Where the
+// scheme allows it, the workers inform only node 0, which informs the others.
 void AverageStateMachine::announce_idle(Outbox& out) {
   const NodeId self = replica_group_.place().self;
-  const bool via_node_0 = replica_group_.options().rule.merges();
+  const bool via_node_0 = !strategy_->needs_idle_from_each_node();
   const auto announce = [&](WorkerId worker, uint32_t nodes) {
     const Bytes body = std::move(Writer().put(IdleHead{pass_, worker})).take();
     for (uint32_t n = 0; n < nodes; ++n) {

@@ -151,6 +151,9 @@ class Strategy {
   // Whether this node has also completed the exchanges that others began. Called when all workers
   // of the job are idle and have completed their own exchanges.
   virtual bool all_exchanges_complete() const { return true; }
+  // Whether a node must hear from each other node itself that it is idle, because only then have
+  // all of that node's earlier messages arrived. Otherwise node 0 collects these announcements.
+  virtual bool needs_idle_from_each_node() const { return true; }
   // Under push-sum, each chunk of the worker's model is that of its values divided by a *mass*. The
   // masses of a chunk add up to the number of workers when nothing is in flight. Empty: all are 1.
   virtual std::span<const double> masses(WorkerId) const { return {}; }

@@ -80,6 +80,13 @@ void Diloco::advance(Instant now, Outbox& out) {
   }
 }
 
+// Nodes of equal speed all open a round at the same moment, so only node 0 informs everybody.
+void Diloco::announce_round(uint32_t round, Outbox& out) const {
+  const Bytes body = std::move(Writer().put(round)).take();
+  if (replica_group_.place().self != NodeId{0}) return out.send(NodeId{0}, Kind::begin_round, body);
+  for (NodeId node{1}; node.value < nodes(); ++node.value) out.send(node, Kind::begin_round, body);
+}
+
 void Diloco::open_round(Instant now, Outbox& out) {
   is_open_ = true;
   has_mean_.assign(chunks_, false);
@@ -87,10 +94,7 @@ void Diloco::open_round(Instant now, Outbox& out) {
   for (Member& m : members_) m.has_contributed = false;
   if (begun_rounds_ == round_) {
     ++begun_rounds_;
-    const Bytes body = std::move(Writer().put(round_)).take();
-    for (NodeId node{0}; node.value < nodes(); ++node.value) {
-      if (node != replica_group_.place().self) out.send(node, Kind::begin_round, body);
-    }
+    announce_round(round_, out);
   }
   const double share =
       std::min(kLargestGraceShare, kGraceSteps / replica_group_.options().rule.every);
@@ -168,6 +172,8 @@ void Diloco::on_message(const Envelope& message, Instant now, Outbox& out) {
   if (message.kind == Kind::begin_round) {
     const auto round = reader.get<uint32_t>();
     if (!reader.finished() || round > round_ + 1) refuse("the beginning of a wrong round");
+    if (round >= begun_rounds_ && replica_group_.place().self == NodeId{0})
+      announce_round(round, out);
     begun_rounds_ = std::max(begun_rounds_, round + 1);
     return advance(now, out);
   }

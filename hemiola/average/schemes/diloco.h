@@ -23,9 +23,9 @@
 // without a buffer. A node stores the shared model, the momentum, the compressed chunks of a round,
 // and the error of compressing the means that it computes.
 //
-// The messages of a round are `begin_round`, from the node that opens it to all others;
-// `chunk_part`, a chunk of a worker's change, to the node that owns the chunk; and `chunk_mean`,
-// the compressed mean, from the owner to all nodes.
+// The messages of a round are `begin_round`, from the node that opens it through node 0 to all
+// others; `chunk_part`, a chunk of a worker's change, to the node that owns the chunk; and
+// `chunk_mean`, the compressed mean, from the owner to all nodes.
 //
 // Invariants:
 // - After the same rounds, the shared model and the momentum have the same bits on all nodes.
@@ -58,6 +58,7 @@ class Diloco final : public Strategy {
   void continue_from_mean() override;
   bool exchanges_complete(WorkerId) const override { return !is_open_; }
   bool all_exchanges_complete() const override { return !is_open_; }
+  bool needs_idle_from_each_node() const override { return false; }
   std::string waits_for(WorkerId) const override { return "the chunks of the last round"; }
   void state(StateFields& fields) override;
 
@@ -96,6 +97,7 @@ class Diloco final : public Strategy {
 
   // Does everything that is possible now for the workers that are not computing.
   void advance(Instant now, Outbox& out);
+  void announce_round(uint32_t round, Outbox& out) const;
   void open_round(Instant now, Outbox& out);
   // A worker that misses the round has the weight 0. Its parts are empty, and its replica is not
   // touched.

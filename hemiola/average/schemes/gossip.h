@@ -40,6 +40,7 @@ namespace hemiola {
 
 class Gossip final : public Strategy {
  public:
+  // `replica_group` holds the copies of the model that this node's workers train.
   explicit Gossip(ReplicaGroup& replica_group);
 
   // Only a step after which the worker proposes. It answers with the values that it has.
@@ -52,6 +53,8 @@ class Gossip final : public Strategy {
   bool exchanges_complete(WorkerId worker) const override { return !member(worker).exchange; }
   // A proposer is finished when it has sent its last chunks, which its partner may still lack.
   bool all_exchanges_complete() const override;
+  // Node 0 may collect the announcements that workers have no work left in the epoch.
+  bool needs_idle_from_each_node() const override { return false; }
   std::string waits_for(WorkerId) const override { return "nobody"; }
   // How many exchanges change a worker's values during one step if all are equally fast. In H steps
   // a worker proposes one exchange and, on average, accepts one.

@@ -53,6 +53,7 @@ class Merging final : public Strategy {
   bool has_merged() const override { return open_ == 0; }
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
   bool all_exchanges_complete() const override { return open_ == 0 && !wanted(); }
+  bool needs_idle_from_each_node() const override { return false; }
   std::string waits_for(WorkerId worker) const override;
   // When the set of nodes changes, training continues from the mean of the nodes' models.
   void prepare_handover() override {

@@ -53,16 +53,28 @@ void write_mean(std::span<const float* const> parts, float by, float* mean, floa
   }
 }
 
+// In a large job a short vector has fewer owners than there are nodes, so that the number of
+// messages does not grow with n². That is possible only if all nodes begin a round of their own
+// accord.
+uint32_t number_of_owners(uint32_t nodes, uint32_t lane, size_t floats) {
+  constexpr uint32_t kSmallJob = 8;
+  constexpr size_t kShortestBlock = 2048;
+  if (nodes <= kSmallJob || lane == kLaneOfRounds) return nodes;
+  return static_cast<uint32_t>(std::clamp<size_t>(floats / kShortestBlock, 1, nodes));
+}
+
 }  // namespace
 
 Reduction::Reduction(const Place& place, uint32_t lane, size_t floats, const Codec* codec,
                      uint64_t seed, size_t chunk_floats)
     : place_(place),
       lane_(lane),
+      owners_(number_of_owners(place.nodes, lane, floats)),
       is_short_(
-          floats < place.nodes ||
-          (floats <= chunk_floats &&
-           (codec ? floats <= kShortEncoded : floats * (std::max(place.nodes, 2u) - 1) <= kShort))),
+          owners_ == place.nodes &&
+          (floats < place.nodes || (floats <= chunk_floats &&
+                                    (codec ? floats <= kShortEncoded
+                                           : floats * (std::max(place.nodes, 2u) - 1) <= kShort)))),
       ahead_(std::max<size_t>(
           1, kAheadBytes / (codec ? codec->bytes_for(kChunk) : kChunk * sizeof(float)))),
       codec_(is_short_ ? nullptr : codec),
@@ -77,11 +89,11 @@ Reduction::Reduction(const Place& place, uint32_t lane, size_t floats, const Cod
     for (Block& block : blocks_) block.end = 1;
   } else {
     // No block may be empty, because a node that owns nothing would not learn that a round began.
-    const size_t align = floats / place.nodes >= kLine ? kLine : 1;
+    const size_t align = floats / owners_ >= kLine ? kLine : 1;
     const auto begin_of = [&](size_t owner) {
-      return owner == place.nodes ? floats : owner * floats / place.nodes / align * align;
+      return owner == owners_ ? floats : owner * floats / owners_ / align * align;
     };
-    for (uint32_t owner = 0; owner < place.nodes; ++owner) {
+    for (uint32_t owner = 0; owner < owners_; ++owner) {
       blocks_[owner].first = static_cast<uint32_t>(chunks_.size());
       const size_t end = begin_of(owner + 1);
       for (size_t at = begin_of(owner); at < end; at += chunk_floats) {

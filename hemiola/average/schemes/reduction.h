@@ -10,9 +10,9 @@
 // flight to each owner, and the next chunk is sent when the mean of an earlier one arrives. The
 // data in use thus stay in the CPU caches however long the vector is.
 //
-// One all-reduce is called a *round*. A node that begins a round sends something to every other
-// node. This is how a node whose workers have all run out of work learns that it must take part;
-// see wanted().
+// One all-reduce is called a *round*. In the lane kLaneOfRounds, a node that begins a round sends
+// something to every other node. This is how a node whose workers have all run out of work learns
+// that it must take part; see wanted().
 //
 // With a codec (lossy compression), both the parts and the means are encoded, so a value is encoded
 // twice whatever the number of nodes. The owner also uses the decoded mean, so that all nodes stay
@@ -116,6 +116,7 @@ class Reduction {
 
   const Place place_;
   const uint32_t lane_;
+  const uint32_t owners_;  // the first nodes, which own a block each
   const bool is_short_;
   const size_t ahead_;  // the window, in chunks
   const Codec* const codec_;

@@ -15,10 +15,10 @@ namespace {
 
 // Nodes with a reduction each; a seed decides the order in which messages arrive.
 struct World {
-  World(uint32_t nodes, size_t floats, const Codec* codec = nullptr) {
+  World(uint32_t nodes, size_t floats, const Codec* codec = nullptr, uint32_t lane = kLaneOfMean) {
     for (uint32_t n = 0; n < nodes; ++n) {
       reductions.push_back(
-          std::make_unique<Reduction>(Place{NodeId{n}, nodes, 1}, 3, floats, codec, 7));
+          std::make_unique<Reduction>(Place{NodeId{n}, nodes, 1}, lane, floats, codec, 7));
       values.emplace_back(floats);
       streams.emplace_back(nodes);
     }
@@ -225,13 +225,28 @@ TEST(Reduction, What_is_lost_with_a_link_is_sent_again_and_counts_once) {
 
 TEST(Reduction, Everybody_hears_of_a_round_however_short_the_vector) {
   for (const size_t floats : {90, 150, 161, 300, 1000, 2600}) {
-    World world(160, floats);
+    World world(160, floats, nullptr, kLaneOfRounds);
     world.begin(7, 1);
     Random random(floats);
     world.deliver_all(random);
     for (uint32_t n = 0; n < 160; ++n) {
       EXPECT_EQ(world.reductions[n]->wanted(), n != 7) << n << " of " << floats;
     }
+  }
+}
+
+TEST(Reduction, A_short_mean_among_many_nodes_has_few_owners) {
+  constexpr uint32_t kNodes = 40;
+  for (const size_t floats : {1, 90, 5000}) {
+    World world(kNodes, floats);
+    for (uint32_t n = 0; n < kNodes; ++n) {
+      std::ranges::fill(world.values[n], static_cast<float>(n));
+      world.begin(n, 1);
+    }
+    EXPECT_LE(world.queue.size(), 2 * kNodes) << floats;
+    Random random(floats);
+    world.deliver_all(random);
+    for (const auto& values : world.values) EXPECT_EQ(values, std::vector(floats, 19.5f));
   }
 }
 

@@ -1,0 +1,116 @@
+// The messages that coordinate a job must not grow with its size: from 16 nodes on, their number
+// per node may grow like log n, but no faster.
+//
+// The models here are so small that the data of a step fit into a few messages, and so all messages
+// can be counted. The cost of a step, of an epoch and of an idle second is the difference between
+// two runs that differ only in that respect.
+#include <fmt/core.h>
+#include <gtest/gtest.h>
+
+#include <cmath>
+#include <cstring>
+
+#include "hemiola/report/summary.h"
+#include "hemiola/runtime/programs_for_test.h"
+
+namespace hemiola::runtime {
+namespace {
+
+struct Length {
+  int epochs = 2;
+  size_t steps = 32;        // of each worker in an epoch
+  size_t idle_seconds = 0;  // for which all workers compute in one step
+};
+
+constexpr size_t kExamplesPerSecond = 1000;
+
+void train_table(Run& run, const Length& length) {
+  const Table table = run.table("rows", {.rows = 4096, .dim = 4});
+  Random random(static_cast<uint64_t>(run.id()));
+  for (const int epoch : run.epochs(length.epochs)) {
+    if (epoch == 0) run.step(1 + length.idle_seconds * kExamplesPerSecond);
+    for ([[maybe_unused]] const Examples block :
+         run.blocks(length.steps * static_cast<size_t>(run.workers()), 1)) {
+      const std::vector keys{random.below(4096)};
+      table.pull(keys);
+      table.push(keys, {1, 1, 1, 1});
+    }
+  }
+}
+
+void train_dense_model(Run& run, const Length& length) {
+  std::vector<float> model(1024), gradient(model.size(), 1e-3f);
+  ExactSteps exact = run.exact_steps(
+      {.tensors = {{"weights", model.size()}},
+       .save = [&] { return std::vector{std::as_bytes(std::span(model))}; },
+       .load = [&](auto bytes) { std::memcpy(model.data(), bytes.data(), bytes.size()); },
+       .averaged = {model}});
+  for (const int epoch : run.epochs(length.epochs)) {
+    if (epoch == 0) run.step(1 + length.idle_seconds * kExamplesPerSecond);
+    for ([[maybe_unused]] const uint64_t step : exact.steps(length.steps)) {
+      for ([[maybe_unused]] const uint32_t index :
+           exact.micro_batches(static_cast<uint32_t>(run.workers()))) {
+        exact.contribute({{gradient}, 1});
+      }
+      model[0] += exact.is_local() ? static_cast<float>(run.id()) : 1;
+    }
+  }
+  run.finish();
+}
+
+double messages_per_node(const std::string& scheme, int nodes, const Length& length) {
+  Config config = silent({.nodes = nodes,
+                          .scheme = scheme == "exact" ? "" : scheme,
+                          .simulation = {.ns_per_example = 1e9 / kExamplesPerSecond}});
+  if (scheme.starts_with("diloco")) config.settings = {"sync.warm_start=0"};
+  std::vector<RunFinished> results;
+  collect(config, results);
+  simulate(config, [&](Run& run) {
+    scheme == "ssp(3)" ? train_table(run, length) : train_dense_model(run, length);
+  });
+  return static_cast<double>(results.at(0).summary->totals.messages) / nodes;
+}
+
+struct Costs {
+  double idle_second, step, epoch;
+};
+
+Costs costs_of(const std::string& scheme, int nodes) {
+  const auto messages = [&](const Length& length) {
+    return messages_per_node(scheme, nodes, length);
+  };
+  const double base = messages({.epochs = 1, .steps = 16});
+  const double longer_epoch = messages({.epochs = 1, .steps = 32});
+  const Costs costs{
+      .idle_second = (messages({.epochs = 1, .steps = 16, .idle_seconds = 4}) - base) / 4,
+      .step = (longer_epoch - base) / 16,
+      .epoch = messages({.epochs = 2, .steps = 16}) - longer_epoch};
+  fmt::print(
+      "{:10} {:4} nodes: {:7.1f} messages per node in an idle second, {:6.1f} in a step, {:6.1f} "
+      "more in an epoch\n",
+      scheme, nodes, costs.idle_second, costs.step, costs.epoch);
+  return costs;
+}
+
+void expect_logarithmic_growth(const std::string& scheme, int nodes) {
+  constexpr int kFewNodes = 16;
+  const Costs few = costs_of(scheme, kFewNodes), many = costs_of(scheme, nodes);
+  const double allowed = std::log(nodes) / std::log(kFewNodes);
+  EXPECT_LE(many.idle_second, allowed * few.idle_second) << scheme;
+  EXPECT_LE(many.step, allowed * few.step) << scheme;
+  // The difference of two runs is uncertain by about the cost of a step.
+  EXPECT_LE(many.epoch, allowed * few.epoch + few.step) << scheme;
+}
+
+const std::vector<std::string> kSchemes = {"ssp(3)", "exact", "diloco(8)", "gossip"};
+
+TEST(ControlMessages, Grow_at_most_logarithmically_up_to_48_nodes) {
+  for (const std::string& scheme : kSchemes) expect_logarithmic_growth(scheme, 48);
+}
+
+TEST(SlowControlMessages, Grow_at_most_logarithmically_up_to_256_nodes) {
+  for (const std::string& scheme : kSchemes) expect_logarithmic_growth(scheme, 256);
+}
+
+}  // namespace
+}  // namespace hemiola::runtime
