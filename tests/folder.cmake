@@ -18,7 +18,7 @@ set(slow_tests
     table_calls_test table_coding_test table_growth_test table_survival_test
     auto_nodes_test.py data_cache_test.py edges_test.py etcd_test.py library_test.py
     documented_commands_test.py site_test.py network_partition_test.py report_page_test.py
-    reproduction_test.py ray torch_install ${torch_tests})
+    many_processes_test.py reproduction_test.py ray torch_install ${torch_tests})
 
 # The two lists below have the longest tests in the order in which they start, so that none of them
 # starts last. Simulations only compute. At most one runs per processor, and at a low priority, so
@@ -103,6 +103,10 @@ function(hemiola_schedule_tests)
       set_tests_properties(${name} PROPERTIES LABELS slow)
     endif()
   endforeach()
+
+  if(TEST many_processes_test.py)  # it leaves no processor time for other tests
+    set_tests_properties(many_processes_test.py PROPERTIES RUN_SERIAL ON)
+  endif()
 
   cmake_host_system_information(RESULT processors QUERY NUMBER_OF_LOGICAL_CORES)
   file(WRITE ${CTEST_RESOURCE_SPEC_FILE} "{\"version\": {\"major\": 1, \"minor\": 0},

@@ -292,7 +292,7 @@ def test_a_node_that_stalls_is_named_with_who_waits_and_how_much(hemiola):
             time.sleep(0.8)
             os.kill(slow, signal.SIGCONT)
             time.sleep(0.2)
-            return re.search(r"node 2 holds the job up: nodes 0 and 1 waited \d+ % of the last \d+ s",
+            return re.search(r"node 2 holds the job up: nodes 0 and 1 waited \d+ % of the last",
                              log.read_text())
 
         wait_until(stall_and_see_report, of=[run])

@@ -1,0 +1,41 @@
+"""A job of 64 real processes, which is large enough for the heartbeats of a large job."""
+
+import os
+import signal
+
+import pytest
+from conftest import EVENTS, end, nodes_of, wait_until
+
+pytestmark = pytest.mark.slow
+
+NODES, EPOCHS, SAMPLES = 64, 6, 54_000
+# The leader and three others. None of them keeps the backups of another.
+VICTIMS = (0, 17, 34, 51)
+
+
+@pytest.mark.parametrize("scheme", [["sync.scheme=ssp(3)", "sync.placement=static"],
+                                    ["sync.scheme=gossip"]], ids=["tables", "gossip"])
+def test_64_processes_lose_four_at_once_and_finish(hemiola, scheme):
+    run = hemiola.start("train", hemiola.job, EVENTS, f"--nodes={NODES}", *scheme,
+                        f"train.epochs={EPOCHS}", "train.evaluate_every=0", "sync.copies=2",
+                        "train.batch_size=64", "--stall-chance=1", "--stall=20ms")
+    try:
+        wait_until(hemiola.epochs_done, seconds=300, of=[run])
+        # All are frozen meanwhile, so that the job cannot end before the kills, however late.
+        nodes = nodes_of(run.pid)
+        for pid in nodes:
+            os.kill(pid, signal.SIGSTOP)
+        for number, pid in enumerate(nodes):
+            if number in VICTIMS:
+                os.kill(pid, signal.SIGKILL)
+        for number, pid in enumerate(nodes):
+            if number not in VICTIMS:
+                os.kill(pid, signal.SIGCONT)
+        said = run.communicate(timeout=600)[1]
+    finally:
+        end(run)
+    assert run.returncode == 0, said
+    summary = hemiola.summary()
+    assert summary["survived"]["nodes_lost"] >= len(VICTIMS), said
+    # Each block counts once in each epoch.
+    assert summary["samples"] == SAMPLES * EPOCHS, said
