@@ -1,8 +1,9 @@
 // Relates a node's own clock to that of the leader, the node that coordinates the job.
 //
-// The protocols only measure durations, but a record has one time axis for all nodes, and the time
-// that a message is under way is the difference of two nodes' clocks. So each node asks the leader
-// for its time now and then, as in NTP, and assumes that the question took as long as the answer.
+// The protocols only measure durations. But the record of a run (record.h), which says how each
+// worker has spent its time, has one time axis for all nodes, and the time that a message is under
+// way is the difference of two nodes' clocks. So each node asks the leader for its time now and
+// then, as in NTP, and assumes that the question took as long as the answer.
 // The error is at most half of the round trip, so the fastest recent exchange counts. A new leader
 // keeps the offset that it has, and the shared time therefore continues when the leader changes.
 #pragma once

@@ -29,7 +29,8 @@ class Handover {
   // Does some of the work, and returns true if none is left. `lost_rows` supplies the partitions of
   // which no node has a copy.
   bool proceed(LostRows& lost_rows);
-  // Handles a `handover` message. Returns false if it is malformed.
+  // Handles a `handover` message, which arrives as one section of a batch of messages (frames.h).
+  // Returns false if it is malformed.
   bool take(const ReceivedSection& section);
 
   // The other copies of each partition that this node owns, once all nodes have handed over.
