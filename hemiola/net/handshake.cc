@@ -10,6 +10,7 @@
 #include <limits>
 
 #include "hemiola/core/check.h"
+#include "hemiola/net/openssl_memory.h"
 
 namespace hemiola::net {
 namespace {
@@ -19,7 +20,8 @@ constexpr NodeId kNobody{std::numeric_limits<uint32_t>::max()};
 uint32_t digest_of(const std::string& job) {
   std::array<uint8_t, 32> digest{};
   unsigned int size = digest.size();
-  HEMIOLA_CHECK(EVP_Digest(job.data(), job.size(), digest.data(), &size, EVP_sha256(), nullptr));
+  require_openssl_memory(
+      EVP_Digest(job.data(), job.size(), digest.data(), &size, EVP_sha256(), nullptr));
   uint32_t first;
   std::memcpy(&first, digest.data(), sizeof(first));
   return first;
@@ -31,7 +33,8 @@ std::string name(uint32_t node) { return fmt::format("node {}", node); }
 
 Nonce random_nonce() {
   Nonce nonce;
-  HEMIOLA_CHECK(RAND_bytes(nonce.data(), static_cast<int>(nonce.size())) == 1);
+  // Linux always has random bytes, so this fails only if OpenSSL cannot allocate its generator.
+  require_openssl_memory(RAND_bytes(nonce.data(), static_cast<int>(nonce.size())) == 1);
   return nonce;
 }
 
@@ -72,9 +75,9 @@ std::array<uint8_t, 32> Handshake::seal(const char* purpose) const {
   std::array<uint8_t, 32> code{};
   unsigned int size = code.size();
   const auto& secret = identity_->secret;
-  HEMIOLA_CHECK(HMAC(EVP_sha256(), secret.data(), static_cast<int>(secret.size()),
-                     reinterpret_cast<const uint8_t*>(text.data()), text.size(), code.data(),
-                     &size) != nullptr);
+  require_openssl_memory(HMAC(EVP_sha256(), secret.data(), static_cast<int>(secret.size()),
+                              reinterpret_cast<const uint8_t*>(text.data()), text.size(),
+                              code.data(), &size) != nullptr);
   return code;
 }
 

@@ -1,7 +1,9 @@
 #include "hemiola/net/handshake.h"
 
 #include <gtest/gtest.h>
+#include <openssl/crypto.h>
 
+#include <cstdlib>
 #include <cstring>
 
 namespace hemiola::net {
@@ -120,6 +122,27 @@ TEST(Handshake, Strange_blocks_are_refused) {
     outcome = fresh.on(early, false);
     EXPECT_TRUE(outcome.failed && !outcome.done);
   }
+}
+
+// OpenSSL accepts another allocator only in a process in which it has not been used yet.
+void shake_hands_without_memory() {
+  static bool has_memory = true;
+  CRYPTO_set_mem_functions(
+      [](size_t bytes, const char*, int) { return has_memory ? std::malloc(bytes) : nullptr; },
+      [](void* old, size_t bytes, const char*, int) { return std::realloc(old, bytes); },
+      [](void* old, const char*, int) { std::free(old); });
+  Pair().run();
+  has_memory = false;
+  try {
+    Pair().run();
+  } catch (const std::bad_alloc&) {
+    std::_Exit(0);
+  }
+}
+
+TEST(HandshakeDeathTest, A_lack_of_memory_in_OpenSSL_is_reported_like_any_other) {
+  GTEST_FLAG_SET(death_test_style, "threadsafe");
+  EXPECT_EXIT(shake_hands_without_memory(), testing::ExitedWithCode(0), "");
 }
 
 }  // namespace

@@ -8,6 +8,7 @@
 #include <cstring>
 
 #include "hemiola/core/check.h"
+#include "hemiola/net/openssl_memory.h"
 
 namespace hemiola::net {
 
@@ -112,7 +113,7 @@ void use_files(SSL_CTX* context, const TlsSettings& settings) {
 
 TlsContext::TlsContext(const TlsSettings& settings)
     : context_(SSL_CTX_new(TLS_method()), &SSL_CTX_free) {
-  HEMIOLA_CHECK(context_ != nullptr);
+  require_openssl_memory(context_ != nullptr);
   SSL_CTX* context = context_.get();
   SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION);
   SSL_CTX_set_num_tickets(context, 0);
@@ -130,9 +131,10 @@ TlsContext::TlsContext(const TlsSettings& settings)
 
 TlsSession::TlsSession(const TlsContext& context, bool client, const SessionKey& key)
     : ssl_(SSL_new(context.context_.get())), key_(key), in_(kBufferBytes) {
-  HEMIOLA_CHECK(ssl_ != nullptr);
+  require_openssl_memory(ssl_ != nullptr);
   BIO* bio = BIO_new(TlsPipe::method());
-  HEMIOLA_CHECK(bio != nullptr);
+  if (bio == nullptr) SSL_free(ssl_);
+  require_openssl_memory(bio != nullptr);
   BIO_set_data(bio, this);
   BIO_set_init(bio, 1);
   SSL_set_bio(ssl_, bio, bio);

@@ -1,7 +1,9 @@
 #include "hemiola/core/text/json.h"
 
 #include <gtest/gtest.h>
+#include <sys/resource.h>
 
+#include <cstdlib>
 #include <limits>
 
 #include "hemiola/core/check.h"
@@ -132,6 +134,24 @@ TEST(Json, Damaged_text_is_read_or_refused_but_never_more) {
     EXPECT_EQ(to_text(parse_json(again, "file")), again);
   }
   EXPECT_GT(refused, 5'000);
+}
+
+void copy_without_memory() {
+  const Json large = Json::Array{std::string(100 << 20, 'x')};
+  const rlimit nothing_more{};
+  ::setrlimit(RLIMIT_AS, &nothing_more);
+  try {
+    to_text(Json(large));
+  } catch (const std::bad_alloc&) {
+    std::_Exit(0);
+  }
+}
+
+TEST(JsonDeathTest, A_copy_that_runs_out_of_memory_throws) {
+#if defined(HEMIOLA_SANITIZE_THREAD) || defined(HEMIOLA_SANITIZE_ADDRESS)
+  GTEST_SKIP() << "a sanitizer's allocator ends the process instead";
+#endif
+  EXPECT_EXIT(copy_without_memory(), testing::ExitedWithCode(0), "");
 }
 
 }  // namespace

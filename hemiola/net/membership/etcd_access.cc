@@ -9,6 +9,7 @@
 #include <sstream>
 
 #include "hemiola/core/check.h"
+#include "hemiola/net/openssl_memory.h"
 #include "hemiola/net/socket.h"
 
 namespace hemiola::net {
@@ -30,7 +31,7 @@ void check_files(const EtcdAccess& access) {
   const std::unique_ptr<SSL_CTX, decltype(&SSL_CTX_free)> owner(SSL_CTX_new(TLS_client_method()),
                                                                 &SSL_CTX_free);
   SSL_CTX* context = owner.get();
-  HEMIOLA_CHECK(context != nullptr);
+  require_openssl_memory(context != nullptr);
   // By default OpenSSL asks on the terminal for the password of an encrypted key.
   SSL_CTX_set_default_passwd_cb(context, [](char*, int, int, void*) { return 0; });
   if (!access.ca.empty()) {

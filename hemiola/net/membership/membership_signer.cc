@@ -7,6 +7,7 @@
 #include <span>
 
 #include "hemiola/core/check.h"
+#include "hemiola/net/openssl_memory.h"
 
 namespace hemiola::net {
 namespace {
@@ -22,9 +23,9 @@ const unsigned char* bytes_of(const std::string& text) {
 
 std::string hmac(std::span<const unsigned char> secret, const std::string& text) {
   std::string tag(kTagBytes, '\0');
-  HEMIOLA_CHECK(HMAC(EVP_sha256(), secret.data(), static_cast<int>(secret.size()), bytes_of(text),
-                     text.size(), reinterpret_cast<unsigned char*>(tag.data()),
-                     nullptr) != nullptr);
+  require_openssl_memory(HMAC(EVP_sha256(), secret.data(), static_cast<int>(secret.size()),
+                              bytes_of(text), text.size(),
+                              reinterpret_cast<unsigned char*>(tag.data()), nullptr) != nullptr);
   return tag;
 }
 
@@ -45,10 +46,10 @@ MembershipSigner::MembershipSigner(const std::string& job, const std::string& se
                                    const std::string& rendezvous) {
   HEMIOLA_CHECK(!secret.empty());
   const std::string salt = "hemiola membership\n" + rendezvous + "\n" + job;
-  HEMIOLA_CHECK(PKCS5_PBKDF2_HMAC(secret.data(), static_cast<int>(secret.size()), bytes_of(salt),
-                                  static_cast<int>(salt.size()), kPbkdf2Iterations, EVP_sha256(),
-                                  static_cast<int>(derived_secret_.size()),
-                                  derived_secret_.data()) == 1);
+  require_openssl_memory(
+      PKCS5_PBKDF2_HMAC(secret.data(), static_cast<int>(secret.size()), bytes_of(salt),
+                        static_cast<int>(salt.size()), kPbkdf2Iterations, EVP_sha256(),
+                        static_cast<int>(derived_secret_.size()), derived_secret_.data()) == 1);
   const std::string run = hexadecimal(hmac(derived_secret_, "name").substr(0, kRunNameBytes));
   key_ = "hemiola/" + job + "/" + run + "/view";
 }

@@ -1,0 +1,14 @@
+// OpenSSL reports a lack of memory through return values, also in functions that cannot fail for
+// any other reason, such as those that compute a digest.
+#pragma once
+
+#include <new>
+
+namespace hemiola::net {
+
+// `succeeded` says how such a function has ended.
+inline void require_openssl_memory(bool succeeded) {
+  if (!succeeded) throw std::bad_alloc();
+}
+
+}  // namespace hemiola::net
