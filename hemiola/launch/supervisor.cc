@@ -115,6 +115,10 @@ class Supervisor {
   bool is_gathering() const {
     return config_.survives() && !is_ending() && !places_.job_has_begun();
   }
+  // Without this node, the others would wait for it until their time runs out.
+  bool is_needed_to_begin(const NodeProcess& p) const {
+    return p.node() < config_.cluster.nodes && !places_.job_has_begun();
+  }
 
   // True if no running process belongs to the last membership. Any others have joined too late to
   // receive the job's state.
@@ -307,7 +311,7 @@ class Supervisor {
     if (may_continue && lost) return replace(p);
     // A node that fails to join, or is refused, does not end the job. If the job itself has failed,
     // the other nodes will end by themselves.
-    if (may_continue && !p.reported(ErrorCode::cut_off) &&
+    if (may_continue && !p.reported(ErrorCode::cut_off) && !is_needed_to_begin(p) &&
         (p.came_later() || p.ended_as(kAloneStatus))) {
       p.excuse();
       return print_notice(p.end_sentence() + "; it is not restarted");
@@ -364,8 +368,8 @@ class Supervisor {
     } else if (short_lives < kMaxShortLives) {
       const NodeProcess& next = start_node(node, true);
       print_notice(fmt::format("{}; started again as process {}", cause, next.pid()));
-    } else if (result_.user_program && !places_.job_has_begun()) {
-      return fail_program(p);  // there is no job that could continue without this node
+    } else if (is_needed_to_begin(p)) {
+      return fail_program(p);
     } else {
       print_notice(fmt::format("{}; it has failed early {} times in a row and is not restarted",
                                cause, kMaxShortLives));

@@ -185,6 +185,21 @@ TEST_F(Supervise, An_error_in_the_last_member_fails_the_job_although_another_pro
   EXPECT_EQ(checkpoint_searches_, 0);
 }
 
+TEST_F(Supervise, The_job_fails_at_once_if_a_node_that_it_needs_to_begin_is_given_up) {
+  // One node waits for the other, whose replacements are killed too, or fail with an error.
+  for (const char* end : {"kill -KILL $$", "exit 1"}) {
+    EXPECT_NE(run_built_in(fmt::format(R"(
+      if mkdir first 2>/dev/null; then touch waits; exec sleep 1000; fi
+      await waits
+      if mkdir second 2>/dev/null; then kill -KILL $$; fi
+      {})",
+                                       end)),
+              kDoneStatus);
+    for (const char* name : {"first", "second", "waits"})
+      std::filesystem::remove(folder_.path(name));
+  }
+}
+
 TEST_F(Supervise, The_children_of_a_script_end_with_it) {
   config_.cluster.nodes = 1;
   // The child holds the lock for as long as it lives.
