@@ -194,7 +194,7 @@ class ReplayedWorker {
     for_each_epoch([&](uint64_t steps) { take_batches(steps / in_batch); });
   }
 
-  void take_steps() {
+  void take_steps(double steps_per_block) {
     std::optional<Table> table;
     if (model_.rows > 0) table = run_.table("rows", {.rows = model_.rows, .dim = model_.dim});
     if (!values_.empty()) run_.replica("model", values_);
@@ -210,15 +210,28 @@ class ReplayedWorker {
       run_.step(1);
     };
     if (length_.measured_epochs == 0) {
+      // A request for a block takes long if it has to wait behind the model's messages.
+      if (steps_per_block > 0) take_blocks(steps_per_block, take_step);
       for (;;) take_step();
     }
-    // The record does not say how large the job's blocks were, so each has a single step.
+    // The job's own blocks may be longer than these epochs, so here each has a single step.
     for_each_epoch([&](uint64_t steps) {
       for ([[maybe_unused]] const Examples block : run_.blocks(steps, 1)) take_step();
     });
   }
 
  private:
+  // There are so many blocks that the stopwatch ends the simulation before they run out.
+  void take_blocks(double steps_per_block, const std::function<void()>& take_step) {
+    const uint64_t steps = length_.warm_up_steps + length_.measured_steps;
+    const auto size =
+        static_cast<uint64_t>(std::min(std::round(steps_per_block), static_cast<double>(steps)));
+    const uint64_t blocks = 2 * (steps / size + static_cast<uint64_t>(run_.workers()));
+    for ([[maybe_unused]] const Examples block : run_.blocks(blocks * size, size)) {
+      for (uint64_t step = 0; step < size; ++step) take_step();
+    }
+  }
+
   // Calls `train` with the number of steps in each epoch. The loop has one more epoch than is
   // measured, because the last one of a job ends differently.
   void for_each_epoch(const std::function<void(uint64_t steps)>& train) {
@@ -306,7 +319,7 @@ Throughput simulate_for(const Length& length, const RunProfile& job, const Schem
       const NodeSpeed& speed = machines.nodes[static_cast<size_t>(run.id()) / job.workers];
       ReplayedWorker worker(run, model, length, speed, stopwatch);
       job.micro_batches > 0 ? worker.take_micro_batches(in_batch, job.precision)
-                            : worker.take_steps();
+                            : worker.take_steps(job.steps_per_block);
     });
   } catch (const Error&) {
     if (!config.cancel.stop_requested()) throw;

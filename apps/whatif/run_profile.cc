@@ -218,7 +218,9 @@ void describe_job(const RunRecord& run, const Usage& whole, RunProfile& profile)
   profile.had_fixed_nodes = std::ranges::all_of(run.incidents(), [](const auto& incident) {
     return incident.kind == record::Incident::Kind::checkpoint;
   });
+  double blocks = 0;
   for (const ProcessRecord& process : run.processes) {
+    blocks += process.step_times.blocks;
     profile.workers = std::max(profile.workers, process.workers);
     const double in_batch = std::max(process.step_times.micro_batches_per_step, 0.0);
     if (!(in_batch <= kMaxMicroBatches)) {
@@ -229,6 +231,7 @@ void describe_job(const RunRecord& run, const Usage& whole, RunProfile& profile)
     profile.micro_batches = std::max(profile.micro_batches, static_cast<uint32_t>(in_batch));
   }
   profile.examples_per_step = whole.workers.examples / whole.workers.steps;
+  if (blocks >= 1) profile.steps_per_block = std::max(whole.workers.steps / blocks, 1.0);
   profile.epochs = facts.epochs;
   profile.dense_values = facts.dense_values;
   // Rotation hands out whole partitions, so its reads are not those of single rows.

@@ -73,7 +73,8 @@ struct RunProfile {
   uint32_t workers = 1;        // in each node
   uint32_t micro_batches = 0;  // in a batch; 0 if the program has no loop over micro-batches
   double examples_per_step = 0;
-  uint32_t epochs = 0;  // that the run has completed
+  double steps_per_block = 0;  // of data; 0 if the program does not ask the scheduler for blocks
+  uint32_t epochs = 0;         // that the run has completed
   // The mean number of steps that all workers together made in an epoch; 0 if none was completed.
   double steps_per_epoch = 0;
   uint64_t dense_values = 0;

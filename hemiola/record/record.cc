@@ -92,6 +92,7 @@ void StepTimes::add(const StepTimes& other) {
   optimizer_steps += other.optimizer_steps;
   optimizer_seconds += other.optimizer_seconds;
   micro_batches_per_step = std::max(micro_batches_per_step, other.micro_batches_per_step);
+  blocks += other.blocks;
   stalls += other.stalls;
   longest_stall = std::max(longest_stall, other.longest_stall);
   if (samples.empty()) samples = other.samples;

@@ -42,6 +42,7 @@ constexpr NumberField<StepTimes> kStepFields[] = {
     {"optimizer_steps", &StepTimes::optimizer_steps},
     {"optimizer_seconds", &StepTimes::optimizer_seconds},
     {"micro_batches_per_step", &StepTimes::micro_batches_per_step},
+    {"blocks", &StepTimes::blocks},
     {"stalls", &StepTimes::stalls},
     {"longest_stall", &StepTimes::longest_stall}};
 constexpr NumberField<ProcessRecord> kTotalFields[] = {

@@ -154,6 +154,11 @@ void WorkerMeter::begin_micro_batch(uint64_t optimizer_steps, uint32_t in_step, 
   reading_.step_times.optimizer_seconds += close_step(optimizer_stalls_, count);
 }
 
+void WorkerMeter::count_block() {
+  const std::lock_guard lock(mutex_);
+  ++reading_.step_times.blocks;
+}
+
 void WorkerMeter::forget_step() {
   const std::lock_guard lock(mutex_);
   step_ = {};

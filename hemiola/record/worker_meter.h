@@ -66,6 +66,8 @@ class WorkerMeter {
   // Excludes the computing since the previous step from the statistics of steps. It is called at a
   // collective operation, before which a program may do other work, such as an evaluation.
   void forget_step();
+  // The worker has trained on a block of data, which consists of one step or more.
+  void count_block();
   // How long the worker has computed in its current step.
   Duration computed_in_step(Instant now);
 

@@ -218,6 +218,7 @@ void BlockLoops::finish_block(WorkerGeneration& generation, double examples) {
   finished_.back().safe_point = UINT64_MAX;
   finished_.back().safe_point = generation.state->secure(false);
   generation.watch_memory();
+  if (examples > 0) generation.meter.count_block();
   own_totals_.examples += examples;
   own_totals_.sums = {own_totals_[0] + (added_.empty() ? 0 : added_[0])};
   if (!block.timed) return;

@@ -27,6 +27,9 @@ class MeteredWorker {
   record::Activity switch_to(record::Activity activity);
   // A micro-batch of the job's step number `step` begins; that step has `in_step` of them.
   void begin_micro_batch(uint64_t step, uint32_t in_step);
+  void count_block() const {
+    if (meter_) meter_->count_block();
+  }
 
   // Switches to an activity for as long as it lives.
   class Scope {

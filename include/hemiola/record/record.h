@@ -127,6 +127,7 @@ struct StepTimes {
   double optimizer_steps = 0;
   double optimizer_seconds = 0;
   double micro_batches_per_step = 0;  // on all nodes together; the maximum of any step
+  double blocks = 0;                  // of training data that the steps were part of
   double stalls = 0;                  // their number
   double longest_stall = 0;
 
