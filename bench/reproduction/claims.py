@@ -124,7 +124,9 @@ def groups(lab):
         own = [*words, f"sync.scheme={scheme}"]
         own.append(lab.rate_of_run("groups", scheme, own + troubles["slow"], final_loss))
         for trouble, flags in troubles.items():
-            runs[trouble][scheme] = lab.run("groups", own + flags)
+            # Seeds change the final accuracy by half a point, so the run is the median of three.
+            repeats = [lab.run("groups", [*own, *flags, f"job.seed={seed}"]) for seed in (1, 2, 3)]
+            runs[trouble][scheme] = sorted(repeats, key=accuracy)[1]
     calm, slow, lost = runs.values()
 
     def speed(span):
