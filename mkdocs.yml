@@ -112,7 +112,6 @@ nav:
       - Ray: python/ray.md
       - guides/runs.md
       - Reports: guides/reports.md
-      - What-if: guides/what-if.md
       - Events in Python, TensorBoard and notebooks: python/events.md
       - guides/checkpoints.md
       - Fault tolerance: protocols/survival.md
@@ -120,6 +119,7 @@ nav:
       - Security: security.md
   - Benchmarks:
       - Results: reference/results.md
+      - reference/scaling.md
       - reference/reproduction.md
   - Reference:
       - Overview: reference/api.md

@@ -14,7 +14,7 @@ foreach(source ${benches})
     set(folder bench/reproduction)
   elseif(name MATCHES "^(large_table|call_cost)$")  # the Python script of its name drives it
     set(folder bench/tables)
-  elseif(name STREQUAL "what_if_job")  # what_if_accuracy.py drives it
+  elseif(name MATCHES "^(what_if|weak_scaling)_job$")  # scripts in that folder drive them
     set(folder bench/scaling)
   endif()
   set_target_properties(bench_${name} PROPERTIES

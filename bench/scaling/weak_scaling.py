@@ -1,0 +1,158 @@
+#!/usr/bin/env python3
+"""Weak scaling in the simulator: every node gets the same work, from 4 to 256 nodes.
+
+usage: bench/scaling/weak_scaling.py [--build DIR] [--nodes N ...] [--jobs JOB ...] [--no-picture]
+
+It prints the tables of docs/reference/scaling.md, and draws docs/img/weak_scaling.svg. The
+efficiency is the throughput per node, relative to that of the smallest job. weak_scaling_job.cc
+describes all jobs except those of `mf`.
+The exit code is 1 if a figure has missed its target.
+"""
+
+import argparse
+import json
+import math
+import os
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+from typing import NamedTuple
+
+ROOT = Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(ROOT / "bench"))
+from support.scale_plot import COLOURS, FAINT, GRID, INK, line, text  # noqa: E402
+
+PICTURE = ROOT / "docs/img/weak_scaling.svg"
+JOBS = {"diloco": "dense model, diloco", "gossip": "dense model, gossip",
+        "clicks": "click model, ssp(3)", "exact": "dense model, exact steps",
+        "mf_uniform": "matrix factorisation, uniform", "mf": "matrix factorisation, skewed"}
+# The exponent of the power law by which items are drawn. 0.9 is the generator's default.
+MF_SKEW = {"mf": 0.9, "mf_uniform": 0}
+LEAST_EFFICIENCY, LONGEST_PAUSE = 0.8, 1.0
+MOST_CPU_SECONDS, MOST_BYTES = 300, 8e9
+
+# Each node of `mf` has 10 M ratings of its own users, which take 20 ns each. One simulated rating
+# stands for 500, so the simulation needs little memory, and its messages have the real sizes.
+MF_JOB = """
+[data]
+kind = "synthetic"
+generator = "ratings"
+items = 20_000
+
+[model]
+kind = "mf"
+dim = 32
+
+[train]
+epochs = 1
+learning_rate = 0.005  # at the default rate, the skewed job diverges on 256 nodes
+evaluate_every = 0
+save = false
+
+[sync]
+scheme = "rotate"
+"""
+MF_RATINGS_PER_NODE, MF_USERS_PER_NODE, MF_COST = 20_000, 200, "10us"
+
+
+class Measured(NamedTuple):
+    output: str
+    cpu_seconds: float
+    peak_bytes: float
+
+
+def run(command: list[str], folder: str) -> Measured:
+    with subprocess.Popen(command, cwd=folder, stdout=subprocess.PIPE, text=True) as process:
+        assert process.stdout
+        output = process.stdout.read()
+        _, status, usage = os.wait4(process.pid, 0)
+        process.returncode = os.waitstatus_to_exitcode(status)
+    if process.returncode != 0:
+        sys.exit(f"{' '.join(command)} has failed")
+    return Measured(output, usage.ru_utime + usage.ru_stime, 1024 * usage.ru_maxrss)
+
+
+def throughput(build: Path, job: str, nodes: int, folder: str) -> tuple[float, Measured]:
+    if job not in MF_SKEW:
+        measured = run([str(build / "bench/scaling/weak_scaling_job"), job, str(nodes)], folder)
+        return float(measured.output), measured
+    Path(folder, "mf.toml").write_text(MF_JOB, encoding="utf-8")
+    measured = run([str(build / "hemiola"), "sim", "mf.toml", "--json", "--quiet",
+                    f"--nodes={nodes}", f"--cost-per-example={MF_COST}",
+                    f"data.examples={MF_RATINGS_PER_NODE * nodes}",
+                    f"data.users={MF_USERS_PER_NODE * nodes}", f"data.skew={MF_SKEW[job]}"], folder)
+    first_epoch = json.loads(measured.output)["epochs"][0]
+    return first_epoch["samples"] / first_epoch["seconds"], measured
+
+
+def draw(efficiencies: dict[str, list[float]], counts: list[int]) -> str:
+    left, top, width, height = 60, 20, 400, 260
+
+    def across(nodes: int) -> float:
+        return left + width * math.log(nodes / counts[0]) / math.log(counts[-1] / counts[0])
+
+    def up(share: float) -> float:
+        return top + height * (1 - share)
+
+    parts = ['<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 700 330" width="700" '
+             'height="330" font-family="Helvetica, Arial, sans-serif">',
+             '<rect width="700" height="330" fill="#ffffff"/>',
+             text(left + width / 2, top + height + 40, "simulated nodes", colour=FAINT),
+             text(14, up(0.5), "weak-scaling efficiency", colour=FAINT,
+                  more=f' transform="rotate(-90 14 {up(0.5):.0f})"')]
+    for percent in range(0, 101, 20):
+        parts += [line(left, up(percent / 100), left + width, up(percent / 100), GRID),
+                  text(left - 8, up(percent / 100) + 4, f"{percent} %", "end")]
+    parts += [text(across(nodes), top + height + 20, str(nodes)) for nodes in counts]
+    for row, ((job, shares), colour) in enumerate(zip(efficiencies.items(), [*COLOURS, INK])):
+        points = [(across(nodes), up(share)) for nodes, share in zip(counts, shares)]
+        path = " ".join(f"{x:.1f},{y:.1f}" for x, y in points)
+        parts.append(f'<polyline points="{path}" fill="none" stroke="{colour}" stroke-width="2"/>')
+        parts += [f'<circle cx="{x:.1f}" cy="{y:.1f}" r="3.5" fill="{colour}"/>' for x, y in points]
+        y = top + 10 + 22 * row
+        parts += [line(left + width + 24, y, left + width + 46, y, colour, ' stroke-width="3"'),
+                  text(left + width + 52, y + 4, JOBS[job], "start")]
+    return "\n".join([*parts, "</svg>", ""])
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser.add_argument("--build", type=Path, default=ROOT / "build")
+    parser.add_argument("--nodes", type=int, nargs="+", default=[4, 16, 64, 256])
+    parser.add_argument("--jobs", nargs="+", choices=JOBS, default=list(JOBS))
+    parser.add_argument("--no-picture", action="store_true")
+    options = parser.parse_args()
+    build, counts = options.build.resolve(), sorted(options.nodes)
+    efficiencies, misses = {}, []
+    print("| job |", *(f"{nodes} nodes |" for nodes in counts), "cost of the last simulation |")
+    print("|---" * (len(counts) + 2) + "|")
+    with tempfile.TemporaryDirectory() as folder:
+        for job in options.jobs:
+            points = [throughput(build, job, nodes, folder) for nodes in counts]
+            per_node = [rate / nodes for (rate, _), nodes in zip(points, counts)]
+            shares = efficiencies[job] = [rate / per_node[0] for rate in per_node]
+            last = points[-1][1]
+            print(f"| {JOBS[job]} |", *(f"{100 * share:.0f} % |" for share in shares),
+                  f"{last.cpu_seconds:.0f} CPU s, {last.peak_bytes / 1e9:.1f} GB |", flush=True)
+            if job != "exact" and shares[-1] < LEAST_EFFICIENCY:
+                misses.append(f"the efficiency of {job}")
+            if last.cpu_seconds > MOST_CPU_SECONDS or last.peak_bytes > MOST_BYTES:
+                misses.append(f"the cost of simulating {job}")
+        if not options.no_picture and len(counts) > 1:
+            PICTURE.write_text(draw(efficiencies, counts), encoding="utf-8")
+        print(f"\n| job | longest time without a step when one of {counts[-1]} nodes is killed |")
+        print("|---|---|")
+        for job in (job for job in options.jobs if job not in MF_SKEW):
+            program = str(build / "bench/scaling/weak_scaling_job")
+            pause = float(run([program, job, str(counts[-1]), "kill"], folder).output)
+            print(f"| {JOBS[job]} | {pause:.2f} s |", flush=True)
+            if pause > LONGEST_PAUSE:
+                misses.append(f"the pause of {job}")
+    for miss in misses:
+        print(f"missed: {miss}")
+    return 1 if misses else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
