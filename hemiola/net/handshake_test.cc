@@ -126,13 +126,15 @@ TEST(Handshake, Strange_blocks_are_refused) {
 
 // OpenSSL accepts another allocator only in a process in which it has not been used yet.
 void shake_hands_without_memory() {
-  static bool has_memory = true;
+  // The allocator is a plain function, so it learns from the environment when to fail.
   CRYPTO_set_mem_functions(
-      [](size_t bytes, const char*, int) { return has_memory ? std::malloc(bytes) : nullptr; },
+      [](size_t bytes, const char*, int) {
+        return std::getenv("HEMIOLA_TEST_NO_MEMORY") ? nullptr : std::malloc(bytes);
+      },
       [](void* old, size_t bytes, const char*, int) { return std::realloc(old, bytes); },
       [](void* old, const char*, int) { std::free(old); });
   Pair().run();
-  has_memory = false;
+  ::setenv("HEMIOLA_TEST_NO_MEMORY", "1", 1);
   try {
     Pair().run();
   } catch (const std::bad_alloc&) {
