@@ -18,7 +18,7 @@ import tempfile
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 sys.path.insert(0, str(ROOT / "tests" / "support"))
 
-from browser import set_screen, start_browser
+from browser import set_screen, start_browser  # noqa: E402
 
 # Hides everything below the timeline.
 SHORTEN = """

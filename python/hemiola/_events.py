@@ -30,7 +30,7 @@ PATIENCE_SECONDS = 10.0  # for one call of the callback, when the program waits 
 
 def _warn(text: str) -> None:
     try:
-        warnings.warn(text, RuntimeWarning)
+        warnings.warn(text, RuntimeWarning, stacklevel=1)
     except RuntimeWarning:  # the program turns warnings into errors, which must not end the job
         print(f"hemiola: {text}", file=sys.stderr, flush=True)
 
