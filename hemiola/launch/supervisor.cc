@@ -344,7 +344,8 @@ class Supervisor {
     return true;
   }
 
-  // The program has failed outside Hemiola, so its other processes may wait for this one forever.
+  // The other processes may wait for this one forever, because it has failed outside Hemiola or
+  // before the job has begun.
   void fail_program(const NodeProcess& p) {
     if (!result_.first_failed) result_.first_failed = &p;
     if (!std::exchange(program_failed_, true)) deadline_ = Clock::now() + kFailureGrace;

@@ -133,7 +133,7 @@ TlsSession::TlsSession(const TlsContext& context, bool client, const SessionKey&
     : ssl_(SSL_new(context.context_.get())), key_(key), in_(kBufferBytes) {
   require_openssl_memory(ssl_ != nullptr);
   BIO* bio = BIO_new(TlsPipe::method());
-  if (bio == nullptr) SSL_free(ssl_);
+  if (bio == nullptr) SSL_free(ssl_);  // the destructor does not run if the constructor throws
   require_openssl_memory(bio != nullptr);
   BIO_set_data(bio, this);
   BIO_set_init(bio, 1);

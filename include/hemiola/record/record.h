@@ -127,8 +127,8 @@ struct StepTimes {
   double optimizer_steps = 0;
   double optimizer_seconds = 0;
   double micro_batches_per_step = 0;  // on all nodes together; the maximum of any step
-  double blocks = 0;                  // of training data that the steps were part of
-  double stalls = 0;                  // their number
+  double blocks = 0;                  // the number of blocks of data that were trained on
+  double stalls = 0;                  // the number of steps that have stalled
   double longest_stall = 0;
 
   // Adds the totals. It takes the samples of `other` only if it has none.
