@@ -131,8 +131,8 @@ class Run:
         """Declares a table of rows that all workers share. docs/python/tables.md is the guide.
 
         Args:
-            name: of the table, in settings, checkpoints and the saved model.
-            dim: the floats in a row.
+            name: the table's name in settings, checkpoints and the saved model.
+            dim: the number of floats in a row.
             rows: makes the ids 0 to rows - 1. Without it the table is sparse: any 64-bit number or
                 string is an id, and a row takes memory only once it is used.
             init: hemiola.normal(), uniform() or constant(); the default is zeros. A table with
@@ -483,14 +483,16 @@ def join(name: str | None = None, scheme: str | None = None, seed: int = 1,
     this process is still open, it is ended first.
 
     Args:
-        name: of the job; the default is the name of the script.
+        name: the job's name. The default is the name of the script.
         scheme: how the workers share their tables, such as "bsp" or "async". The default is
             "shared" on one node and "ssp(3)" on more.
-        seed: of the order of blocks and data, and of the initial values of tables.
-        folder: gets the summary, metrics, checkpoints and tables; the default is runs/NAME/N.
+        seed: determines the order of blocks and data, and the initial values of tables.
+        folder: where the summary, metrics, checkpoints and tables are written. The default is
+            runs/NAME/N.
         resume: a run, a checkpoint or a saved model to continue from, True for the job's newest
             run, or "auto" to continue only if there is a checkpoint.
-        settings: any that `hemiola options --all` lists, such as {"checkpoint.every": "5 min"}.
+        settings: any settings that `hemiola options --all` lists, such as
+            {"checkpoint.every": "5 min"}.
         quiet: print only warnings and errors.
         checkpoint_url: an fsspec URL that gets a copy of each checkpoint. A job that has nothing
             else to resume from resumes from the newest one there.

@@ -40,11 +40,11 @@ def run(function: Callable[..., Value], /, *arguments: Any, nodes: int, name: st
 
     Args:
         nodes: how many processes run the function.
-        name: of the job; the default is the name of the function.
-        folder: on this machine, for metrics and checkpoints; the default is runs/NAME/N.
+        name: the job's name. The default is the name of the function.
+        folder: a folder on this machine for metrics and checkpoints. The default is runs/NAME/N.
         resume: a run or a checkpoint to continue from, or "auto" to continue if there is one.
-        settings: as for hemiola.join(), over which they take precedence.
-        actor_options: for each node's actor, such as {"num_gpus": 1}.
+        settings: settings as in hemiola.join(). They take precedence over those given there.
+        actor_options: Ray's options for each node's actor, such as {"num_gpus": 1}.
         on_event: a function that gets the events of all nodes, here in the driver
             (docs/python/events.md).
 

@@ -181,7 +181,7 @@ def write_model(folder: str | os.PathLike, tables: Mapping[str, Any]) -> None:
     declare the same tables in the same order. hemiola.load(folder).table(name) serves it.
 
     Args:
-        folder: must not exist yet.
+        folder: the folder to write, which must not exist yet.
         tables: by name, the rows of each table. A sparse table takes (ids, vectors), or the path of
             a Parquet file or folder with the columns `id` and `vector`. A table with `rows` takes a
             matrix. Either takes a SavedTable of its kind. Arrays may be memory-mapped.

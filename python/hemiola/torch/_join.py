@@ -34,15 +34,15 @@ def join(model: torch.nn.Module,
     memory, and must be equal on all nodes, so call torch.manual_seed() before you make the model.
 
     Args:
-        model: on the CPU or, if it has no embeddings of this package, on one GPU.
-        optimizer: one, or a list of them. A model that has only embeddings needs none.
+        model: a module on the CPU or, if it has no embeddings of this package, on one GPU.
+        optimizer: an optimizer, or a list of them. A model that has only embeddings needs none.
         state: the other objects that training changes, such as a scheduler, a GradScaler or a
             moving average. They need state_dict() and load_state_dict().
         scheme: "exact", which is the default for an ordinary model, or an averaging scheme:
             "diloco", "gossip", "groups" or "backup_workers". A model with embeddings takes these
             four for its other parameters, or a scheme for tables such as "bsp" or "async". Its
             default on several nodes is "ssp(3)".
-        seed: of the order of the data, of the initial rows of embeddings, and from now on of the
+        seed: determines the order of the data and the initial rows of embeddings, and seeds the
             global random generators of PyTorch, NumPy and `random`.
         **options: those of hemiola.join(), such as folder, resume, settings and on_event. Exact
             steps have two more. `precision` is that of the sum of gradients: "fixed64" gives the

@@ -105,9 +105,10 @@ class Embedding(TableModule):
     """Like torch.nn.Embedding, for any 64-bit ids, with rows that are spread over the nodes.
 
     Args:
-        name: of the table. Modules with the same name and arguments share their rows.
-        dim: the floats in a row.
-        optimizer: of the rows, which their owners apply. The model's optimizer never sees them.
+        name: the table's name. Modules with the same name and arguments share their rows.
+        dim: the number of floats in a row.
+        optimizer: the optimizer of the rows, which runs on the node that owns a row. The model's
+            optimizer never sees the rows.
         init: the initial values of a row.
         **options: further arguments of Run.table(), such as `rows`.
     """

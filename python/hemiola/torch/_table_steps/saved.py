@@ -49,7 +49,7 @@ def write_model(folder: str | os.PathLike, model: torch.nn.Module,
     """Writes pretrained vectors and the model's dense parameters, for join(resume=folder).
 
     Args:
-        folder: must not exist yet.
+        folder: the folder to write, which must not exist yet.
         model: the model that the job will train.
         tables: the rows of embeddings by name, as hemiola.write_model() takes them. An embedding
             without `rows` may be left out, and then starts from its `init`.
