@@ -1,5 +1,6 @@
 # A run of four nodes as an indexed Job, with its membership in etcd: any pod may fail, and the one that
 # takes its place joins again. kubectl apply -f examples/launch/kubernetes.yaml
+# This manifest has not been tested on a cluster.
 #
 # More nodes and fewer while it runs (up to --max-nodes; those that go hand over what they have):
 #   kubectl patch job hemiola --type=merge -p '{"spec":{"completions":6,"parallelism":6}}'
