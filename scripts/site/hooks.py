@@ -9,6 +9,7 @@ import os
 import posixpath
 import re
 import sys
+from html import escape
 from pathlib import Path
 
 from mkdocs.exceptions import PluginError
@@ -95,13 +96,14 @@ def on_page_markdown(markdown, page, **_):
 
 
 def on_page_content(html, page, **_):
-    """Turns the paths of documents, as docstrings and comments name them, into links."""
+    """Turns the paths of documents, as docstrings and comments name them, into titled links."""
     if not page.file.src_uri.startswith(("generated/python/", "generated/cpp/")):
         return html
 
     def link(found):
         if not found["name"] or not (ROOT / found[0]).exists():
             return found[0]
-        return f'<a href="../../{found["name"]}.html">{found[0]}</a>'
+        title = (ROOT / found[0]).read_text().partition("\n")[0].removeprefix("# ").replace("`", "")
+        return f'<a href="../../{found["name"]}.html">{escape(title)}</a>'
 
     return re.sub(r"(?s)<code.*?</code>|docs/(?P<name>[a-z/-]+)\.md", link, html)
