@@ -42,7 +42,8 @@ markdown_extensions:
   - pymdownx.superfences
 
 plugins:
-  - search
+  # Names are split at punctuation, so that a search for `cache_mb` finds `sync.cache_mb`.
+  - search: {separator: '[\s\-.,:;=()\[\]{}"/]+'}
   - mkdocstrings:
       handlers:
         python:

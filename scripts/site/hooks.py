@@ -25,6 +25,9 @@ MOVED = {"README.md": "index.md", "docs/README.md": "contents.md",
          "ARCHITECTURE.md": "architecture.md", "CHANGELOG.md": "changelog.md",
          "CONTRIBUTING.md": "contributing.md", "SECURITY.md": "security.md"}
 
+# Without these factors, a search for a setting finds C++ fields of that name before the setting.
+SEARCH_BOOST = {"settings.md": 3, "cpp": 0.2, "examples": 0.2}
+
 # Code is matched too, so that what looks like a link inside it stays as it is.
 CODE_OR_LINK = re.compile(
     r"(?s)```.*?```|`[^`\n]*`|\[(?P<text>(?:`[^`\n]*`|[^\[\]`])*)\]\((?P<target>[^)\s]+)\)")
@@ -76,6 +79,7 @@ def place_on_site(source):
 def on_page_markdown(markdown, page, **_):
     path = page.file.src_uri
     if path.startswith("generated/"):
+        page.meta["search"] = {"boost": SEARCH_BOOST.get(path.split("/")[1], 1)}
         return markdown
     source = next((key for key, value in MOVED.items() if value == path), f"docs/{path}")
 
