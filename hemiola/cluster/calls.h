@@ -59,9 +59,9 @@ struct NextBlock : ClusterCall {
   bool cut = false;              // out: blocks are left, but the job is shutting down or pausing
 };
 
-// Sums `values` over all workers of the job. The contributions are added in order of WorkerId, so
-// every worker gets the same bits. All workers must use the same length and the same `round`, which
-// counts from 0 under each membership.
+// Sums `values` over all workers of the job. The order of the additions depends only on the
+// numbers of nodes and workers (sum_tree.h), and every worker gets the same bits. All workers must
+// use the same length and the same `round`, which counts from 0 under each membership.
 //
 // If `closes` is set, the call also closes that pass and returns its totals, unless any worker was
 // refused a block (`cut`); then the pass stays open for all. REQUIRES: the worker has stopped

@@ -66,7 +66,7 @@ bool Coordinator::on_member_message(const Envelope& message, Instant now, Outbox
     }
     case Kind::reduce_part: {
       auto part = ReducePart::decode(message.body);
-      if (!part || !owns(from, part->worker)) return false;
+      if (!part || !owns(from, part->worker) || !work_.covers(*part)) return false;
       const WorkerId worker = part->worker;
       const std::string error = work_.on_reduce_part(std::move(*part), now, out);
       if (!error.empty()) on_failed({Failed::What::worker, worker.value, error}, from, now, out);

@@ -81,7 +81,12 @@ class Coordinator {
   // Learns from a worker of this node how the data of a pass (an epoch) are divided into blocks,
   // the parts that are assigned to workers. No worker gets a block of that pass before then.
   void on_plan(uint32_t pass, std::shared_ptr<const BlockPlan> plan, Instant now, Outbox& out);
-  void on_blocks_done(const BlocksDone& done) { work_.on_blocks_done(done); }
+  void on_blocks_done(const BlocksDone& done, Instant now, Outbox& out) {
+    work_.on_blocks_done(done, now, out);
+  }
+  void note_awaited_sum(NodeId node, std::optional<uint32_t> round) {
+    work_.note_awaited_sum(node, round);
+  }
   // Interrupts the pass, for example for a checkpoint: no blocks are assigned until all workers
   // have run out of work and tried to end the pass (see NextBlock::pauses).
   void pause() { work_.pause(); }

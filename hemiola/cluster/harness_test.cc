@@ -126,12 +126,13 @@ std::string Invariants::viewed(NodeId node, const Membership& membership) {
   return same ? "" : "two different memberships of one generation";
 }
 
-std::string Invariants::started(NodeId node, size_t links) {
+std::string Invariants::started(NodeId node, size_t links, bool on_demand) {
   if (memberships_.size() != 1)
     return "a start with " + std::to_string(memberships_.size()) + " memberships";
   const size_t nodes = decode_membership(memberships_.begin()->second)->nodes();
   if (informed_.size() != nodes) return "a start before all have the membership";
-  if (links + 1 != nodes) return name_of(node) + " starts without connections to all";
+  if (on_demand ? links == 0 : links + 1 != nodes)
+    return name_of(node) + " starts without connections to all";
   return "";
 }
 
@@ -230,7 +231,9 @@ void Harness::told(uint32_t node, const Notice& notice) {
   } else if (std::get_if<JobStarted>(&notice)) {
     n.started = true;
     note(who + "starts");
-    check(invariants_.started(NodeId{node}, n.ever_linked.size()));
+    const ClusterOptions& o = options_[node];
+    const bool on_demand = node != 0 && o.survives_failures && o.nodes > o.most_nodes_always_alert;
+    check(invariants_.started(NodeId{node}, n.ever_linked.size(), on_demand));
   } else if (const auto* over = std::get_if<JobOver>(&notice)) {
     n.over = *over;
     note(who + (!over->ok ? "ends: " : over->early ? "ends early: " : "is done: ") + over->reason);
@@ -262,16 +265,17 @@ void Harness::completed_call(Call& call) {
 }
 
 void Harness::dial(uint32_t from, uint32_t to) {
+  if (blocked_.contains(std::minmax(from, to))) return;
   if (!nodes_[to].core || nodes_[to].over) {
     queues_[{to, from}].push_back(PeerLost{NodeId{to}, "connection refused"});
     return;
   }
-  nodes_[from].links.insert(to);
+  if (!nodes_[from].links.insert(to).second) return;  // the other end has dialled too
   nodes_[to].links.insert(from);
-  nodes_[from].ever_linked.insert(to);
+  const bool again = !nodes_[from].ever_linked.insert(to).second;
   nodes_[to].ever_linked.insert(from);
-  queues_[{to, from}].push_back(PeerUp{NodeId{to}});
-  queues_[{from, to}].push_back(PeerUp{NodeId{from}});
+  queues_[{to, from}].push_back(PeerUp{NodeId{to}, again});
+  queues_[{from, to}].push_back(PeerUp{NodeId{from}, again});
 }
 
 void Harness::close(uint32_t node, const std::string& why) {
@@ -295,6 +299,13 @@ void Harness::cut(uint32_t a, uint32_t b, const std::string& why) {
   nodes_[b].links.erase(a);
   queues_[{a, b}].push_back(PeerLost{NodeId{a}, why});
   queues_[{b, a}].push_back(PeerLost{NodeId{b}, why});
+}
+
+void Harness::drop_messages(uint32_t a, uint32_t b) {
+  for (const Queue& queue : {Queue{a, b}, Queue{b, a}}) {
+    std::erase_if(queues_[queue],
+                  [](const Event& event) { return std::holds_alternative<MessageArrived>(event); });
+  }
 }
 
 void Harness::thaw(uint32_t node) { nodes_[node].frozen = false; }

@@ -27,8 +27,9 @@ class Invariants {
   void born(NodeId node) { ended_.erase(node); }
   // The node has adopted a membership (the list of the job's nodes).
   std::string viewed(NodeId node, const Membership& membership);
-  // The node's workers have started, after it has connected to `links` peers.
-  std::string started(NodeId node, size_t links);
+  // The node's workers have started, after it has connected to `links` peers. A node that opens
+  // links on demand needs only one.
+  std::string started(NodeId node, size_t links, bool on_demand);
   // The node has learnt that the job is over.
   std::string ended(NodeId node, const JobOver& over);
   // The worker has been assigned a block (a part of the data) in this pass over the data.
@@ -67,6 +68,10 @@ class Harness {
   void lose(uint32_t node, const std::string& why);
   // Breaks the connection between two nodes.
   void cut(uint32_t a, uint32_t b, const std::string& why);
+  // From now on, attempts to connect the two nodes get no answer.
+  void block(uint32_t a, uint32_t b) { blocked_.insert(std::minmax(a, b)); }
+  // Loses the messages that are on their way between two nodes.
+  void drop_messages(uint32_t a, uint32_t b);
   // Suspends the node until thaw().
   void freeze(uint32_t node) { nodes_[node].frozen = true; }
   void thaw(uint32_t node);
@@ -89,6 +94,7 @@ class Harness {
   uint32_t node_of_worker(WorkerId worker) const;
   bool started(uint32_t node) const { return nodes_[node].started; }
   const std::optional<JobOver>& over(uint32_t node) const { return nodes_[node].over; }
+  const std::set<uint32_t>& links(uint32_t node) const { return nodes_[node].links; }
   Instant now() const { return now_; }
   uint32_t workers() const;
   const Invariants& invariants() const { return invariants_; }
@@ -138,6 +144,7 @@ class Harness {
   std::vector<Node> nodes_;
   std::vector<uint64_t> lives_;  // by node: the current Timer::life
   std::map<Queue, std::deque<Event>> queues_;
+  std::set<std::pair<uint32_t, uint32_t>> blocked_;
   std::set<Timer> timers_;
   uint64_t order_ = 0;
   Instant now_;

@@ -6,11 +6,12 @@
 //  - The leader, the node that coordinates the job, always exchanges heartbeats with all members.
 //    So it notices any node that stops, and all notice if it stops itself.
 //  - In a calm job each other node *probes* a few members with each heartbeat, in turn: it asks
-//    them for an answer. So every link is tested in both directions from time to time.
+//    them for an answer. So every open link is tested in both directions from time to time.
 //  - A probe that stays unanswered is no failure, because it may wait behind data on a slow link.
 //    The node only reports the link to the leader as overdue.
 //  - If any link is overdue or has failed, the leader's heartbeats put the job on alert. A node
-//    that misses the leader does not wait to be told.
+//    that misses the leader does not wait to be told. If the doubt lasts, the nodes also open the
+//    links that they have not needed yet (peer_connections.h).
 //
 // A node therefore judges a link as failed only while all nodes send heartbeats on all links, and
 // the decision of who is removed (roll_call.h) has the same evidence as in a small job. What
@@ -42,7 +43,16 @@ class HeartbeatPlan {
   void note_trouble(Instant now) {
     alert_until_ = now + Duration{kHeartbeatsOfAlert * options_.heartbeat.ns};
   }
-  void end_alert() { alert_until_.reset(); }
+  void end_alert() {
+    alert_until_.reset();
+    beats_in_doubt_ = 0;
+  }
+  // On the leader, once for each regular heartbeat.
+  void note_doubt(bool any_link_in_doubt) {
+    beats_in_doubt_ = any_link_in_doubt ? beats_in_doubt_ + 1 : 0;
+  }
+  // A doubt that lasts only for a moment does not justify n² connections.
+  bool leader_opens_all_links() const { return beats_in_doubt_ > 1; }
   bool leader_calls_alert(Instant now) const { return alert_until_ && now < *alert_until_; }
 
   // The members to probe now. An answer tests both directions, so each node probes only the half of
@@ -63,6 +73,7 @@ class HeartbeatPlan {
 
   const ClusterOptions& options_;
   std::optional<Instant> alert_until_;
+  size_t beats_in_doubt_ = 0;  // in a row
   size_t probes_so_far_ = 0;
 };
 

@@ -29,8 +29,9 @@ NodeId LinkMonitor::most_senior_reachable() const {
 }
 
 void LinkMonitor::change_membership(const Membership& next, const std::set<NodeId>& connected,
-                                    Instant now) {
-  if (options_.survives_failures) links_.change_membership(membership_, next, connected, now);
+                                    bool on_demand, Instant now) {
+  if (options_.survives_failures)
+    links_.change_membership(membership_, next, connected, on_demand, now);
   failed_peers_.clear();
   end_roll_call();
 }

@@ -35,8 +35,9 @@ class LinkMonitor {
   // The earliest member that this node reaches, which may be this node itself.
   NodeId most_senior_reachable() const;
 
-  // Call this just before the membership is replaced by `next`.
-  void change_membership(const Membership& next, const std::set<NodeId>& connected, Instant now);
+  // Call this just before the membership is replaced by `next`. See MemberLinks for the arguments.
+  void change_membership(const Membership& next, const std::set<NodeId>& connected, bool on_demand,
+                         Instant now);
   // Records the list of bad links in a member's heartbeat, which was sent under the membership with
   // the number `generation`. Returns true if a review is needed.
   bool take_report(NodeId from, Generation generation, const Heartbeat& heartbeat);

@@ -4,6 +4,11 @@
 #include <utility>
 
 namespace hemiola {
+namespace {
+
+constexpr const char* kNoConnection = "no connection was made";
+
+}  // namespace
 
 LinkState state_in(const LinkReport& report, NodeId peer) {
   const auto at = std::ranges::find(report, peer, &LinkState::peer);
@@ -11,32 +16,50 @@ LinkState state_in(const LinkReport& report, NodeId peer) {
 }
 
 void MemberLinks::change_membership(const Membership& from, const Membership& to,
-                                    const std::set<NodeId>& connected, Instant now) {
+                                    const std::set<NodeId>& connected, bool on_demand,
+                                    Instant now) {
   std::map<NodeId, Loss> losses;
+  const std::set<NodeId> was_unopened = std::exchange(unopened_, {});
+  const NodeId leader = to.party(0).node;
   for (size_t i = 0; i < to.parties(); ++i) {
     const Member& m = to.party(i);
     if (m.node == options_.self || connected.contains(m.node)) continue;
-    const Loss* known = from.has(m.node, m.instance) ? loss_of(m.node) : nullptr;
-    losses[m.node] = known ? *known : Loss{Cause::never_connected, "no connection was made", now};
+    const bool has_met = from.has(m.node, m.instance);
+    if (const Loss* known = has_met ? loss_of(m.node) : nullptr) {
+      losses[m.node] = *known;
+    } else if (on_demand && m.node != leader && options_.self != leader) {
+      unopened_.insert(m.node);
+    } else {
+      const Cause cause =
+          has_met && was_unopened.contains(m.node) ? Cause::not_opened : Cause::never_connected;
+      losses[m.node] = {cause, kNoConnection, now};
+    }
   }
   losses_ = std::move(losses);
   reports_.clear();
   if (!recent_rings_.empty()) recent_rings_.push_back(to.members);
 }
 
+void MemberLinks::begin_opening(NodeId member, Instant now) {
+  lose(member, Cause::not_opened, kNoConnection, now);
+}
+
 void MemberLinks::forget(NodeId member) {
+  unopened_.erase(member);
   losses_.erase(member);
   reports_.erase(member);
 }
 
 void MemberLinks::lose(NodeId member, Cause cause, const std::string& why, Instant now) {
+  unopened_.erase(member);
   const Loss* known = loss_of(member);
   if (!known || known->cause < cause) losses_[member] = {cause, why, now};
 }
 
 void MemberLinks::connected(NodeId member) {
+  unopened_.erase(member);
   const Loss* known = loss_of(member);
-  if (known && known->cause == Cause::never_connected) losses_.erase(member);
+  if (known && known->cause <= Cause::never_connected) losses_.erase(member);
 }
 
 void MemberLinks::take_report(NodeId member, LinkReport report) {
@@ -59,20 +82,49 @@ std::optional<NodeId> MemberLinks::first_lost() const {
 Reception MemberLinks::inbound(NodeId member, Instant now) const {
   const Loss* loss = loss_of(member);
   if (!loss) return detector_.is_overdue(member, now) ? Reception::overdue : Reception::good;
-  const bool may_still_connect =
-      loss->cause == Cause::never_connected && now - loss->since < options_.connect_patience;
-  return may_still_connect ? Reception::connecting : Reception::failed;
+  if (loss->cause > Cause::never_connected || now - loss->since >= options_.connect_patience) {
+    return Reception::failed;
+  }
+  return loss->cause == Cause::not_opened ? Reception::opening : Reception::connecting;
 }
 
+LinkState MemberLinks::state_of(NodeId member, Instant now) const {
+  LinkState link{member, inbound(member, now)};
+  if (const auto said = reports_.find(member); said != reports_.end()) {
+    link.outbound = state_in(said->second, options_.self).inbound;
+  }
+  return link;
+}
+
+std::set<NodeId> MemberLinks::accused_by_peers() const {
+  std::set<NodeId> accused;
+  for (const auto& [peer, report] : reports_) {
+    for (const LinkState& link : report) {
+      if (link.worst() == Reception::failed) accused.insert(link.peer);
+    }
+  }
+  return accused;
+}
+
+bool MemberLinks::any_in_doubt(const LinkReport& own) const {
+  const auto has_doubt = [](const LinkReport& report) {
+    return std::ranges::any_of(
+        report, [](const LinkState& link) { return link.worst() != Reception::connecting; });
+  };
+  return has_doubt(own) ||
+         std::ranges::any_of(reports_, [&](const auto& entry) { return has_doubt(entry.second); });
+}
+
+// An unopened link is left out, which keeps the report short, but that makes it count as good. So
+// it is listed once somebody has lost the peer, for whom this node cannot vouch.
 LinkReport MemberLinks::report(const Membership& membership, Instant now) const {
   LinkReport own;
+  const std::set<NodeId> accused = unopened_.empty() ? std::set<NodeId>() : accused_by_peers();
   for (size_t i = 0; i < membership.parties(); ++i) {
     const NodeId peer = membership.party(i).node;
     if (peer == options_.self) continue;
-    LinkState link{peer, inbound(peer, now)};
-    if (const auto said = reports_.find(peer); said != reports_.end()) {
-      link.outbound = state_in(said->second, options_.self).inbound;
-    }
+    LinkState link = state_of(peer, now);
+    if (accused.contains(peer) && unopened_.contains(peer)) link.inbound = Reception::opening;
     if (link.worst() != Reception::good) own.push_back(link);
   }
   return own;

@@ -27,6 +27,7 @@ class MemberLinks {
   // Why this node does not hear a member, from the weakest to the strongest evidence that the
   // member's process has ended.
   enum class Cause : uint8_t {
+    not_opened,  // the link is being opened on demand; the member may have trained without it
     never_connected,
     silent,
     broken,   // the connection timed out or failed at this end
@@ -44,9 +45,14 @@ class MemberLinks {
       : options_(options), detector_(detector) {}
 
   // Keeps what is known of members that are still without a connection, and forgets all else.
-  // `connected`: the peers to which this node has a connection.
+  // `connected`: the peers to which this node has a connection. With `on_demand`, only the links of
+  // the leader, the first member, are expected to be opened now.
   void change_membership(const Membership& from, const Membership& to,
-                         const std::set<NodeId>& connected, Instant now);
+                         const std::set<NodeId>& connected, bool on_demand, Instant now);
+  // The members to which this node has had no reason to connect yet.
+  const std::set<NodeId>& unopened() const { return unopened_; }
+  // This node begins to connect to such a member.
+  void begin_opening(NodeId member, Instant now);
   void forget(NodeId member);
   // The members begin to work, so from now on this membership determines which node holds each row
   // of the model, and which its backup.
@@ -67,9 +73,15 @@ class MemberLinks {
 
   // nullptr: this node hears the member.
   const Loss* loss_of(NodeId member) const;
+  // Whether the link to the member has failed, in either direction.
+  bool has_failed(NodeId member, Instant now) const {
+    return state_of(member, now).worst() == Reception::failed;
+  }
   std::optional<NodeId> first_lost() const;
   // True if neither this node nor any peer has anything to report, apart from overdue heartbeats.
   bool all_good() const { return losses_.empty() && reports_.empty(); }
+  // True if this node or any peer reports a link as overdue, failed, or being opened.
+  bool any_in_doubt(const LinkReport& own) const;
   // This node's own report.
   LinkReport report(const Membership& membership, Instant now) const;
   // The latest reports of the peers; empty ones are left out.
@@ -77,10 +89,13 @@ class MemberLinks {
 
  private:
   Reception inbound(NodeId member, Instant now) const;  // how well this node hears it
+  LinkState state_of(NodeId member, Instant now) const;
+  std::set<NodeId> accused_by_peers() const;  // the members to which a peer's link has failed
 
   const ClusterOptions& options_;
   const FailureDetector& detector_;
   std::map<NodeId, Loss> losses_;
+  std::set<NodeId> unopened_;
   std::map<NodeId, LinkReport> reports_;
   std::vector<std::vector<Member>> recent_rings_;
 };

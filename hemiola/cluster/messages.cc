@@ -88,7 +88,8 @@ using HeartbeatForm =
     Form<Heartbeat, &Heartbeat::number, &Heartbeat::elapsed, &Heartbeat::blocks_wait_for,
          &Heartbeat::reduce_waits_for, &Heartbeat::finish_waits_for, &Heartbeat::instance,
          &Heartbeat::shutting_down, &Heartbeat::reads, &Heartbeat::waited, &Heartbeat::links,
-         &Heartbeat::roll_call, &Heartbeat::answers, &Heartbeat::alert>;
+         &Heartbeat::roll_call, &Heartbeat::answers, &Heartbeat::alert, &Heartbeat::opens_all_links,
+         &Heartbeat::awaited_sum>;
 Bytes Heartbeat::encode() const { return HeartbeatForm::write(*this); }
 std::optional<Heartbeat> Heartbeat::decode(const Bytes& body) { return HeartbeatForm::read(body); }
 
@@ -127,7 +128,8 @@ std::optional<GiveBlock> GiveBlock::decode(const Bytes& body) { return GiveBlock
 
 using ReducePartForm =
     Form<ReducePart, &ReducePart::worker, &ReducePart::round, &ReducePart::closes,
-         &ReducePart::values, &ReducePart::cut, &ReducePart::restart_points>;
+         &ReducePart::values, &ReducePart::cut, &ReducePart::restart_points, &ReducePart::workers,
+         &ReducePart::block_reports, &ReducePart::resent>;
 Bytes ReducePart::encode() const { return ReducePartForm::write(*this); }
 std::optional<ReducePart> ReducePart::decode(const Bytes& body) {
   return ReducePartForm::read(body);

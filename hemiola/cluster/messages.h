@@ -1,7 +1,7 @@
 // The messages of the cluster protocol.
 //
 // A node sends Join to the *leader*, the node that coordinates the job, which answers with a
-// *membership*, the list of the job's nodes. Each member connects to the others and sends Ready,
+// *membership*, the list of the job's nodes. Each member opens its links and sends Ready,
 // and once all have, the leader sends Start. Workers then use WantBlock, BlocksDone, ReducePart and
 // Finished, until a new membership repeats the cycle or End ends the job.
 //
@@ -57,7 +57,7 @@ struct Join {
 
 // leader → all: the membership, as encode_membership() writes it (core/membership.h).
 
-// node → leader: the node is connected to all others and has its state. The message carries its
+// node → leader: the node has the links that it needs, and has its state. The message carries its
 // record of finished work (`progress_log`), the number of blocks that its workers left unfinished
 // (`blocks_again`), and how many of the failed nodes' rows of parameters it has recovered (`rows`).
 // leader → all (as Start): all nodes are ready, and work continues from this progress log.
@@ -77,6 +77,7 @@ using Start = Ready;
 // How well one node hears another, from best to worst.
 enum class Reception : uint16_t {
   good,
+  opening,     // the link is opened on demand (peer_connections.h), and is not open yet
   connecting,  // the two have only just met in a membership, and have no connection yet
   overdue,     // some heartbeats are missing
   failed       // the connection broke, could not be made, or has been silent for too long
@@ -110,6 +111,9 @@ struct Heartbeat {
   bool roll_call = false;  // asks the receiver for a heartbeat at once (roll_call.h)
   uint64_t answers = 0;    // the number of the heartbeat that asked for this one; 0: none did
   bool alert = false;      // from the leader: all links must carry heartbeats (heartbeat_plan.h)
+  bool opens_all_links = false;  // from the leader: also the links that are not open yet
+  // The round of Reduce calls in which all workers of the sender are waiting, if there is one.
+  std::optional<uint32_t> awaited_sum;
 
   Bytes encode() const;
   static std::optional<Heartbeat> decode(const Bytes& body);
@@ -202,21 +206,27 @@ struct GiveBlock {
   static std::optional<GiveBlock> decode(const Bytes& body);
 };
 
-// node → leader: a worker's contribution to a sum over all workers (Reduce in calls.h).
+// node → its parent in the tree of sums (sum_tree.h): the contribution of some consecutive workers
+// to a sum over all workers (Reduce in calls.h).
 struct ReducePart {
-  WorkerId worker;
+  WorkerId worker;  // the first of them
   uint32_t round = 0;
   std::optional<uint32_t> closes;  // the pass that it ends
   std::vector<double> values;
-  bool cut = false;  // the worker was refused a block of the pass
+  bool cut = false;  // a worker was refused a block of the pass
   // The points from which a new process can continue the user's training loops (progress_log.h).
   std::vector<RestartPoint> restart_points;  // only from worker 0, and only if `closes` is set
+  uint32_t workers = 1;                      // how many have contributed to `values`
+  // How many BlocksDone messages their nodes have sent since their previous parts. Those messages
+  // go directly to the leader, which waits for them because this one may overtake them.
+  uint32_t block_reports = 0;
+  bool resent = false;  // a link has broken, so the receiver may have this part already
 
   Bytes encode() const;
   static std::optional<ReducePart> decode(const Bytes& body);
 };
 
-// leader → all: the result of a round of Reduce calls.
+// leader → all, down the tree of sums: the result of a round of Reduce calls.
 struct ReduceSum {
   uint32_t round = 0;
   std::optional<uint32_t> closes;

@@ -53,7 +53,7 @@ class NodeStatus {
   Heartbeat next_heartbeat(bool with_leader_status) {
     Heartbeat heartbeat = with_leader_status ? leader_status_ : Heartbeat{};
     heartbeat.links.clear();
-    heartbeat.roll_call = heartbeat.alert = false;
+    heartbeat.roll_call = heartbeat.alert = heartbeat.opens_all_links = false;
     heartbeat.answers = 0;
     heartbeat.number = ++heartbeats_;
     heartbeat.instance = options_.instance;  // tells this process from earlier ones of the node

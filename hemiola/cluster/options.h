@@ -26,6 +26,8 @@ enum class ClusterSabotage : uint8_t {
   leaves_at_once,       // a leaving node does not hand its state over to the others
   deaf_until_it_leads,  // a new leader drops requests that came before it knew that it leads
   ignores_quorum,       // any side of a network partition removes the others, however small it is
+  closes_pass_early,    // the leader does not wait for reports that a sum has overtaken
+  never_opens_all,      // a large job chooses whom to remove without testing its unopened links
   never_probes,         // a calm job tests only the leader's links
   never_alerts          // the leader of a large job keeps it calm whatever happens
 };
@@ -58,7 +60,8 @@ struct ClusterOptions {
 
   Duration join_timeout = seconds(60);
   Duration heartbeat = milliseconds(250);
-  // In a larger job, most links carry heartbeats only while something is wrong (heartbeat_plan.h).
+  // In a larger job, most links are opened on demand (peer_connections.h), and carry heartbeats
+  // only while something is wrong (heartbeat_plan.h).
   uint32_t most_nodes_always_alert = 8;
   Duration silence_warn = seconds(3);     // log a peer's silence after this,
   Duration silence_repeat = seconds(10);  // and log it again after this

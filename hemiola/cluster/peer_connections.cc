@@ -28,9 +28,11 @@ std::vector<NodeId> PeerConnections::dialled_peers() const {
   return peers;
 }
 
-void PeerConnections::dial(NodeId peer, const std::string& address, Instant now, Outbox& out) {
-  dials_[peer] = {.address = address, .since = now, .pause = kFirstRetryPause};
-  out.dial(peer, address);
+void PeerConnections::dial(NodeId peer, const std::string& address, Instant now, Outbox& out,
+                           bool has_listened) {
+  dials_[peer] = {
+      .address = address, .since = now, .pause = kFirstRetryPause, .has_listened = has_listened};
+  out.dial(peer, address, has_listened);
 }
 
 void PeerConnections::on_connected(NodeId peer) {
@@ -60,7 +62,7 @@ void PeerConnections::retry_due(Instant now, Outbox& out) {
   for (auto& [peer, d] : dials_) {
     if (d.in_progress || now < d.next_attempt) continue;
     d.in_progress = true;
-    out.dial(peer, d.address);
+    out.dial(peer, d.address, d.has_listened);
   }
 }
 

@@ -1,4 +1,11 @@
-// The connections of one node: those that work, and those that it is still trying to make.
+// The connections of one node: those that work, those that it is still trying to make, and those
+// that it has not needed yet.
+//
+// In a small job all nodes connect to each other before the work begins. In a large one
+// (heartbeat_plan.h) they connect only to the *leader*, the node that coordinates the job. The
+// other links are *unopened*, and are opened on demand: by either end when it has a first message
+// for the other (core/unopened_links.h), and all at once when a link is in doubt or the leader has
+// failed. The decision of who is removed (roll_call.h) thus still rests on the state of all links.
 //
 // An attempt that fails is repeated after a pause, which doubles each time. This class only keeps
 // the records and asks the network layer, real or simulated, to *dial*, which means to open a
@@ -30,11 +37,17 @@ class PeerConnections {
   // True if an attempt is under way, in which case a PeerLost event means that this attempt has
   // failed.
   bool awaits_result(NodeId peer) const;
+  // True if the peer is being dialled with `has_listened`, so a refusal shows that it has ended.
+  bool dials_listener(NodeId peer) const {
+    return is_dialling(peer) && dials_.at(peer).has_listened;
+  }
   std::vector<NodeId> dialled_peers() const;
   // REQUIRES: is_dialling(peer).
   Duration time_dialling(NodeId peer, Instant now) const { return now - dials_.at(peer).since; }
 
-  void dial(NodeId peer, const std::string& address, Instant now, Outbox& out);
+  // `has_listened` is explained at Outbox::Dial.
+  void dial(NodeId peer, const std::string& address, Instant now, Outbox& out,
+            bool has_listened = false);
   void stop_dialling(NodeId peer) { dials_.erase(peer); }
   void on_connected(NodeId peer);
   void on_disconnected(NodeId peer) { connected_.erase(peer); }
@@ -58,6 +71,7 @@ class PeerConnections {
     Duration logged_wait;  // how long it had waited when that was last logged
     std::string last_error;
     bool in_progress = true;
+    bool has_listened = false;
   };
 
   const ClusterOptions& options_;

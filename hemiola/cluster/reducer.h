@@ -1,6 +1,7 @@
-// Computes sums over all workers. Each sum is a numbered *round*, to which every worker contributes
-// one vector, its *part*. The parts are added in order of WorkerId, so the result has the same bits
-// whatever the order in which they arrive.
+// Adds up the contributions of a range of workers. Each sum is a numbered *round*, to which every
+// worker contributes one vector. A *part* (ReducePart in messages.h) is the contribution of one
+// worker, or the sum over several consecutive ones. The parts are added in order of WorkerId, so
+// the result has the same bits whatever the order in which they arrive.
 #pragma once
 
 #include <cstdint>
@@ -9,20 +10,26 @@
 #include <string>
 #include <vector>
 
+#include "hemiola/cluster/messages.h"
 #include "hemiola/core/types.h"
 
 namespace hemiola {
 
 class Reducer {
  public:
-  explicit Reducer(uint32_t workers) : workers_(workers) {}
+  // Sums over `workers` workers, of which `first` has the lowest number.
+  explicit Reducer(uint32_t workers, WorkerId first = WorkerId{0})
+      : first_(first), next_round_(workers) {}
+
+  // Whether all workers of the part are in this reducer's range.
+  bool covers(const ReducePart& part) const;
 
   struct Result {
-    std::optional<std::vector<double>> sum;  // if this was the round's last part
-    std::string error;                       // why the part is invalid; empty if it is not
+    std::optional<ReducePart> sum;  // of the whole range, if this was the round's last part
+    std::string error;              // why the part is invalid; empty if it is not
   };
-  // REQUIRES: worker < workers.
-  Result add(WorkerId worker, uint32_t round, std::vector<double> values, Instant now);
+  // Ignores a resent part that it already has. REQUIRES: covers(part).
+  Result add(ReducePart part, Instant now);
 
   // The round that has waited longest, and the workers whose parts are missing.
   struct Waiting {
@@ -34,14 +41,14 @@ class Reducer {
 
  private:
   struct Round {
-    Instant since;                                          // when the first part arrived
-    uint32_t have = 0;                                      // how many parts have arrived
-    std::vector<std::optional<std::vector<double>>> parts;  // by worker
+    Instant since;                         // when the first part arrived
+    uint32_t workers = 0;                  // how many have contributed
+    std::map<WorkerId, ReducePart> parts;  // by their first workers
   };
 
-  uint32_t workers_;
-  std::map<uint32_t, Round> open_;  // rounds with some but not all parts
-  std::vector<uint32_t> next_;      // by worker: the round of its next part
+  WorkerId first_;
+  std::vector<uint32_t> next_round_;  // by worker, from first_ on: the round of its next part
+  std::map<uint32_t, Round> open_;    // rounds with some but not all parts
 };
 
 }  // namespace hemiola

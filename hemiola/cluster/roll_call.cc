@@ -27,6 +27,13 @@ bool is_known_to_have_ended(const MemberLinks& links, NodeId member, bool has_st
          (trusts_closing && was_lost_by(links, member, LossCause::closed));
 }
 
+// Such a link works or has failed after ClusterOptions::connect_patience.
+bool has_link_being_opened(const Connectivity& known) {
+  return std::ranges::any_of(known.reports, [](const auto& entry) {
+    return std::ranges::count(entry.second, Reception::opening, &LinkState::worst) > 0;
+  });
+}
+
 }  // namespace
 
 void RollCall::begin_round(uint64_t heartbeat, bool recovered, Instant now) {
@@ -53,6 +60,10 @@ std::optional<Survivors> RollCall::decide(const LinkReport& own, bool has_state,
   }
   Survivors survivors = last_choice_->second;
   if (options_.sabotage == ClusterSabotage::ignores_quorum) survivors.possibly_running = 0;
+  if (!survivors.only_unreachable_removed && has_link_being_opened(*known) &&
+      options_.sabotage != ClusterSabotage::never_opens_all) {
+    return std::nullopt;
+  }
   if (now - changed_ < time_to_wait(survivors, own)) return std::nullopt;
   return survivors;
 }

@@ -16,6 +16,8 @@
 //    It also waits that long before it removes the neighbour of a node that has just gone
 //    (neighbours in the list hold each other's backups of the model's rows), because answers that
 //    were sent under the previous membership may hide that others still reach it.
+//  - It does not choose between the two ends of a failed link while other links are still being
+//    opened (peer_connections.h), because those may fail too and show which end is at fault.
 //  - Before it removes both a node and the holder of its backups, it gives them longer to return.
 //    It waits equally long if a link whose state it does not know may force that removal later.
 //  - One side of a network partition may continue only with a quorum: half of the members that may

@@ -40,7 +40,8 @@ ClusterStateMachine::ClusterStateMachine(ClusterOptions options)
       heartbeat_plan_(options_),
       link_monitor_(options_, membership_, detector_),
       status_(options_),
-      calls_(options_, membership_) {
+      calls_(options_, membership_),
+      sum_tree_(options_.self, membership_) {
   validate(options_);
   if (options_.self == joining_.leader) coordinator_.emplace(options_);
 }
@@ -54,9 +55,12 @@ void ClusterStateMachine::on(Event& event, Instant now, Outbox& out) {
   } else if (auto* posted = std::get_if<CallPosted>(&event)) {
     on_call(static_cast<ClusterCall&>(*posted->call), now, out);
   } else if (auto* up = std::get_if<PeerUp>(&event)) {
+    if (up->again) sum_tree_.on_link_restored(up->peer, out);
     on_peer_up(up->peer, now, out);
   } else if (auto* lost = std::get_if<PeerLost>(&event)) {
     on_peer_lost(*lost, now, out);
+  } else if (auto* wanted = std::get_if<LinkWanted>(&event)) {
+    open_link(wanted->peer, now, out);
   } else if (auto* notice = std::get_if<Notice>(&event)) {
     on_notice(*notice, now, out);
   } else if (auto* stored = std::get_if<MembershipStored>(&event)) {
@@ -114,6 +118,11 @@ void ClusterStateMachine::tick(Instant now, Outbox& out) {
     coordinator_->on_tick(now, out, status_.loading(), all_heard);
     status_.set_leader_status(coordinator_->waits(now), now);
   }
+  if (tracks_members() && leader() == options_.self) {
+    const MemberLinks& links = link_monitor_.links();
+    heartbeat_plan_.note_doubt(links.any_in_doubt(links.report(membership_, now)));
+  }
+  if (detector_.is_overdue(leader(), now)) open_all_links(now, out);
   send_heartbeats(now, out);
   check_silent_peers(now, out);
   review_links(now, out);
@@ -134,6 +143,7 @@ void ClusterStateMachine::tick(Instant now, Outbox& out) {
 
 Heartbeat ClusterStateMachine::next_heartbeat(Instant now) {
   Heartbeat heartbeat = status_.next_heartbeat(coordinates());
+  heartbeat.awaited_sum = calls_.awaited_sum();
   if (!tracks_members()) return heartbeat;
   const MemberLinks& links = link_monitor_.links();
   heartbeat.links = links.report(membership_, now);
@@ -143,6 +153,8 @@ Heartbeat ClusterStateMachine::next_heartbeat(Instant now) {
   }
   heartbeat.alert = (phase_ != Phase::running || heartbeat_plan_.leader_calls_alert(now)) &&
                     options_.sabotage != ClusterSabotage::never_alerts;
+  heartbeat.opens_all_links = heartbeat_plan_.leader_opens_all_links() &&
+                              options_.sabotage != ClusterSabotage::never_opens_all;
   return heartbeat;
 }
 
@@ -197,7 +209,11 @@ void ClusterStateMachine::on_heartbeat(NodeId from, Generation generation, Heart
   if (membership_.has(from) && !membership_.has(from, heartbeat.instance)) return;
   status_.set_waited(from, heartbeat.waited);
   status_.set_loading(from, heartbeat.reads);
+  if (coordinates() && generation == membership_.generation) {
+    coordinator_->note_awaited_sum(from, heartbeat.awaited_sum);
+  }
   if (from != leader()) return;
+  if (heartbeat.opens_all_links) open_all_links(now, out);
   const bool alert_begins = heartbeat.alert && !status_.leader_status().alert;
   status_.set_leader_status(std::move(heartbeat), now);
   if (alert_begins) choose_heartbeat_peers(now);
@@ -229,6 +245,12 @@ void ClusterStateMachine::check_silent_peers(Instant now, Outbox& out) {
 }
 
 void ClusterStateMachine::on_dial_failed(const PeerLost& lost, Instant now, Outbox& out) {
+  const bool has_ended = lost.closed && connections_.dials_listener(lost.peer);
+  if (has_ended && tracks_members() && membership_.has(lost.peer)) {
+    connections_.retry_later(lost, now, out);
+    link_monitor_.links().lose(lost.peer, MemberLinks::Cause::closed, lost.why, now);
+    return review_links(now, out);
+  }
   // A member that stays unreachable is removed by a roll call, so there is no limit here.
   const bool keeps_trying = options_.survives_failures && phase_ != Phase::joining;
   const bool has_time = connections_.time_dialling(lost.peer, now) < options_.join_timeout;
@@ -242,12 +264,16 @@ void ClusterStateMachine::on_dial_failed(const PeerLost& lost, Instant now, Outb
 }
 
 void ClusterStateMachine::on_peer_up(NodeId peer, Instant now, Outbox& out) {
+  const bool was_unopened = connections_.dials_listener(peer);
   connections_.on_connected(peer);
   link_monitor_.links().connected(peer);
   detector_.watch(peer, now);
   if (coordinates()) coordinator_->on_up(peer);
-  if (link_monitor_.links().loss_of(peer)) {
-    out.send(peer, Kind::heartbeat, next_heartbeat(now).encode());
+  const bool joins_roll_call = was_unopened && link_monitor_.holds_roll_call();
+  if (link_monitor_.links().loss_of(peer) || joins_roll_call) {
+    Heartbeat heartbeat = next_heartbeat(now);
+    heartbeat.roll_call = joins_roll_call;
+    out.send(peer, Kind::heartbeat, heartbeat.encode());
   }
   if (phase_ == Phase::joining && peer == leader()) send_join(out);
   report_load_failure(now, out);
@@ -297,7 +323,7 @@ void ClusterStateMachine::on_call(ClusterCall& call, Instant now, Outbox& out) {
     if (next.pauses) coordinator_->pause();
     coordinator_->on_plan(next.pass, next.plan, now, out);
   } else if (call.op == ClusterOp::reduce) {
-    calls_.reduce(static_cast<Reduce&>(call), now, out);
+    add_to_sum(calls_.reduce(static_cast<Reduce&>(call), now, out), now, out);
   } else if (call.op == ClusterOp::stop) {
     on_leave_requested({.whole_job = true}, out);
     out.complete(call);
@@ -351,7 +377,8 @@ void ClusterStateMachine::on_message(const Envelope& message, Instant now, Outbo
     }
     return;
   }
-  if (is_for_coordinator(message.kind)) {
+  const bool is_part_of_child = message.kind == Kind::reduce_part && leader() != options_.self;
+  if (is_for_coordinator(message.kind) && !is_part_of_child) {
     const bool is_request = message.kind == Kind::join || message.kind == Kind::ask_leave;
     if (coordinates()) {
       coordinator_->on_message(message, now, out);
@@ -372,10 +399,12 @@ void ClusterStateMachine::on_message(const Envelope& message, Instant now, Outbo
   } else if (message.kind == Kind::blocks_done) {
     const auto done = BlocksDone::decode(message.body);
     valid = done.has_value();
-    if (valid && options_.sabotage != ClusterSabotage::deputy_forgets) {
-      calls_.on_blocks_done(*done);
-      if (coordinates()) coordinator_->on_blocks_done(*done);
-    }
+    if (valid && options_.sabotage != ClusterSabotage::deputy_forgets) calls_.on_blocks_done(*done);
+    if (valid && coordinates()) coordinator_->on_blocks_done(*done, now, out);
+  } else if (is_part_of_child) {
+    valid = on_part_of_child(message, now, out);
+  } else if (message.kind == Kind::reduce_sum) {
+    valid = on_sum(message, out);
   } else if (message.from == leader() || (message.kind == Kind::end && may_end(message.from))) {
     valid = on_leader_message(message, now, out);
   }
@@ -383,6 +412,26 @@ void ClusterStateMachine::on_message(const Envelope& message, Instant now, Outbo
     report_failure({Failed::What::nonsense, message.from.value, "a message that makes no sense"},
                    now, out);
   }
+}
+
+bool ClusterStateMachine::on_part_of_child(const Envelope& message, Instant now, Outbox& out) {
+  auto part = ReducePart::decode(message.body);
+  if (!part || !sum_tree_.expects(message.from, *part)) return false;
+  add_to_sum(std::move(*part), now, out);
+  return true;
+}
+
+void ClusterStateMachine::add_to_sum(ReducePart part, Instant now, Outbox& out) {
+  const std::string error = sum_tree_.add(std::move(part), now, out);
+  if (!error.empty()) report_failure({Failed::What::worker, kNoWorker.value, error}, now, out);
+}
+
+bool ClusterStateMachine::on_sum(const Envelope& message, Outbox& out) {
+  const auto sum = ReduceSum::decode(message.body);
+  if (!sum || message.from != sum_tree_.parent()) return false;
+  sum_tree_.pass_down(sum->round, message.body, out);
+  calls_.on_reduce_sum(*sum, out);
+  return true;
 }
 
 // Handles the messages that only the leader may send. Returns false if the message is invalid.
@@ -411,11 +460,6 @@ bool ClusterStateMachine::on_leader_message(const Envelope& message, Instant now
       const auto give = GiveBlock::decode(message.body);
       if (give) calls_.on_give_block(*give, out);
       return give.has_value();
-    }
-    case Kind::reduce_sum: {
-      const auto sum = ReduceSum::decode(message.body);
-      if (sum) calls_.on_reduce_sum(*sum, out);
-      return sum.has_value();
     }
     default:
       return false;

@@ -36,8 +36,8 @@
 // nodes, such as etcd, that holds the membership.
 //
 // This class holds the node's phase and decides. The records behind its decisions are kept by
-// PeerConnections, FailureDetector, HeartbeatPlan, LinkMonitor, StoreMonitor, NodeStatus and
-// WorkerCalls.
+// PeerConnections, FailureDetector, HeartbeatPlan, LinkMonitor, StoreMonitor, NodeStatus,
+// WorkerCalls and SumTree.
 #pragma once
 
 #include <map>
@@ -57,6 +57,7 @@
 #include "hemiola/cluster/options.h"
 #include "hemiola/cluster/peer_connections.h"
 #include "hemiola/cluster/store_monitor.h"
+#include "hemiola/cluster/sum_tree.h"
 #include "hemiola/cluster/worker_calls.h"
 #include "hemiola/core/state_machine.h"
 
@@ -140,6 +141,10 @@ class ClusterStateMachine : public StateMachine {
   void on_timer(uint64_t tag, Instant now, Outbox& out);
   void on_message(const Envelope& message, Instant now, Outbox& out);
   bool on_leader_message(const Envelope& message, Instant now, Outbox& out);
+  // These two return false if the message is invalid.
+  bool on_part_of_child(const Envelope& message, Instant now, Outbox& out);
+  bool on_sum(const Envelope& message, Outbox& out);
+  void add_to_sum(ReducePart part, Instant now, Outbox& out);
   void on_heartbeat(NodeId from, Generation generation, Heartbeat heartbeat, Instant now,
                     Outbox& out);
   void on_call(ClusterCall& call, Instant now, Outbox& out);
@@ -164,6 +169,9 @@ class ClusterStateMachine : public StateMachine {
   void on_prepared(const Prepared& prepared, Instant now, Outbox& out);
   void on_membership(Membership membership, Instant now, Outbox& out);
   void adopt(Membership membership, Instant now, Outbox& out);
+  void connect_to_members(Instant now, Outbox& out);
+  void open_link(NodeId peer, Instant now, Outbox& out);  // if it is an unopened one
+  void open_all_links(Instant now, Outbox& out);
   void send_ready_if_due(Outbox& out);
   void start(const Start& start, Outbox& out);
   void rebalance_if_due(Instant now, Outbox& out);
@@ -217,6 +225,7 @@ class ClusterStateMachine : public StateMachine {
   StoreMonitor store_;
   NodeStatus status_;
   WorkerCalls calls_;
+  SumTree sum_tree_;
   std::optional<Coordinator> coordinator_;  // on the leader, or on a node that wants to take over
 
   Joining joining_;

@@ -22,11 +22,15 @@ bool ClusterStateMachine::tracks_members() const {
   return options_.survives_failures && !membership_.members.empty() && phase_ != Phase::over;
 }
 
-// The node with the higher number makes the connection again.
+// The node with the higher number makes the connection again. If the link was opened on demand,
+// that node may not know that it is needed, so both try.
 void ClusterStateMachine::on_member_lost(NodeId peer, MemberLinks::Cause cause,
                                          const std::string& why, Instant now, Outbox& out) {
   link_monitor_.links().lose(peer, cause, why, now);
-  if (peer < options_.self && !connections_.is_connected(peer) && !connections_.is_dialling(peer)) {
+  const bool on_demand =
+      heartbeat_plan_.is_large(membership_) && peer != leader() && options_.self != leader();
+  if ((peer < options_.self || on_demand) && !connections_.is_connected(peer) &&
+      !connections_.is_dialling(peer)) {
     connections_.dial(peer, membership_.party(*membership_.position_of(peer)).address, now, out);
   }
 }
@@ -55,6 +59,9 @@ void ClusterStateMachine::on_link_report(NodeId from, Generation generation,
 // Called whenever something may have changed about the links between members.
 void ClusterStateMachine::review_links(Instant now, Outbox& out) {
   if (!tracks_members() || (coordinates() && coordinator_->is_ending())) return;
+  const MemberLinks& links = link_monitor_.links();
+  // The next leader must be chosen among nodes that know which of the others they reach.
+  if (!links.unopened().empty() && links.has_failed(leader(), now)) open_all_links(now, out);
   const LinkMonitor::Review review = link_monitor_.review(now);
   const bool can_lead =
       leader() == options_.self || options_.membership_storage == MembershipStorage::store;

@@ -116,25 +116,18 @@ void ClusterStateMachine::adopt(Membership membership, Instant now, Outbox& out)
     detector_.forget(node);
     out.hangups.push_back(node);
   }
-  link_monitor_.change_membership(membership, connections_.connected(), now);
+  link_monitor_.change_membership(membership, connections_.connected(),
+                                  heartbeat_plan_.is_large(membership), now);
   membership_ = std::move(membership);
   calls_.on_membership_changed();
+  sum_tree_ = SumTree(options_.self, membership_);
   phase_ = Phase::connecting;
   joining_.waiting_since = now;
   joining_.logged_wait = {};
   readiness_ = {};
   rebalancing_ = {};
   heartbeat_plan_.end_alert();
-  out.notify(MembershipChanged{membership_});
-  // Of two nodes, the one with the higher number makes the connection. The address is compared
-  // because a new process may have replaced the one that this node is still dialling.
-  for (size_t i = 0; i < membership_.parties(); ++i) {
-    const Member& m = membership_.party(i);
-    if (m.node < options_.self && !connections_.is_connected(m.node) &&
-        !connections_.is_dialling(m.node, m.address)) {
-      connections_.dial(m.node, m.address, now, out);
-    }
-  }
+  connect_to_members(now, out);
   if (leader() == options_.self) {
     if (!coordinator_) coordinator_.emplace(options_);
     coordinator_->lead(membership_, elapsed, now, out);
@@ -148,11 +141,47 @@ void ClusterStateMachine::adopt(Membership membership, Instant now, Outbox& out)
   review_links(now, out);
 }
 
-// A node is ready when it is connected to all others, has its data, and has its state in place.
+// Announces the new membership within the node, and dials the links that are needed at once.
+void ClusterStateMachine::connect_to_members(Instant now, Outbox& out) {
+  MemberLinks& links = link_monitor_.links();
+  MembershipChanged changed{membership_};
+  for (size_t i = 0; i < membership_.parties(); ++i) {
+    const Member& m = membership_.party(i);
+    if (m.node == options_.self || connections_.is_connected(m.node)) continue;
+    const bool is_dialling = connections_.is_dialling(m.node);
+    if (links.unopened().contains(m.node)) {
+      changed.unopened_links.push_back(m.node);
+      if (is_dialling) open_link(m.node, now, out);
+      continue;
+    }
+    // Of two nodes, the one with the higher number makes the connection. The address is compared
+    // because a new process may have replaced the one that this node is still dialling.
+    if ((m.node < options_.self || is_dialling) && !connections_.is_dialling(m.node, m.address)) {
+      connections_.dial(m.node, m.address, now, out);
+    }
+  }
+  out.notify(std::move(changed));
+}
+
+// A member has listened at its address since before it asked to join.
+void ClusterStateMachine::open_link(NodeId peer, Instant now, Outbox& out) {
+  if (!link_monitor_.links().unopened().contains(peer)) return;
+  link_monitor_.links().begin_opening(peer, now);
+  const Member& member = membership_.party(*membership_.position_of(peer));
+  connections_.dial(peer, member.address, now, out, /*has_listened=*/true);
+}
+
+void ClusterStateMachine::open_all_links(Instant now, Outbox& out) {
+  const std::set<NodeId>& unopened = link_monitor_.links().unopened();
+  while (!unopened.empty()) open_link(*unopened.begin(), now, out);
+}
+
+// A node is ready when it has the links that it needs, its data, and its state.
 void ClusterStateMachine::send_ready_if_due(Outbox& out) {
   for (size_t i = 0; i < membership_.parties(); ++i) {
     const NodeId node = membership_.party(i).node;
-    if (node != options_.self && !connections_.is_connected(node)) return;
+    if (node == options_.self || link_monitor_.links().unopened().contains(node)) continue;
+    if (!connections_.is_connected(node)) return;
   }
   if (!std::exchange(readiness_.connected, true)) out.notify(Connected{});
   const uint64_t needed = data_.state_machines > 0 ? data_.state_machines : options_.state_machines;

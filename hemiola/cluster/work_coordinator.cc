@@ -40,8 +40,9 @@ void WorkCoordinator::on_membership_changed(Instant now) {
   assigned_.clear();
   paused_ = false;
   reducer_ = Reducer(membership_.workers());
-  pass_was_cut_ = false;
-  restart_points_.clear();
+  complete_sum_.reset();
+  block_reports_missing_ = 0;
+  awaited_sums_.clear();
   finished_.clear();
 }
 
@@ -126,30 +127,50 @@ void WorkCoordinator::stop(Outbox& out) {
   for (const WantBlock& want : std::exchange(waiting_for_plan_, {})) refuse_block(want, out);
 }
 
-void WorkCoordinator::on_blocks_done(const BlocksDone& done) {
+void WorkCoordinator::on_blocks_done(const BlocksDone& done, Instant now, Outbox& out) {
   for (const BlockDone& block : done.blocks) {
     log_.add(done.pass, block);
     assigned_.erase(block.block);
   }
+  --block_reports_missing_;
+  announce_sum_if_due(now, out);
 }
 
 std::string WorkCoordinator::on_reduce_part(ReducePart part, Instant now, Outbox& out) {
-  pass_was_cut_ = pass_was_cut_ || part.cut;
-  if (part.worker == WorkerId{0}) restart_points_ = std::move(part.restart_points);
-  Reducer::Result result = reducer_.add(part.worker, part.round, std::move(part.values), now);
+  Reducer::Result result = reducer_.add(std::move(part), now);
   if (!result.sum) return result.error;
-  ReduceSum sum{part.round, part.closes, {}, stopping_};
-  if (part.closes) paused_ = false;
-  if (std::exchange(pass_was_cut_, false)) sum.closes.reset();
-  if (sum.closes && *sum.closes == log_.pass()) {
-    sum.totals = log_.close(std::move(*result.sum), elapsed(now).seconds(),
-                            std::exchange(restart_points_, {}));
-  } else {
-    sum.totals.reduced = std::move(*result.sum);
-  }
-  const Bytes body = sum.encode();
-  for (const Member& m : membership_.members) out.send(m.node, Kind::reduce_sum, body);
+  block_reports_missing_ += result.sum->block_reports;
+  complete_sum_ = std::move(result.sum);
+  announce_sum_if_due(now, out);
   return {};
+}
+
+// The result goes to this node, which is the root of the tree of sums.
+void WorkCoordinator::announce_sum_if_due(Instant now, Outbox& out) {
+  const bool waits_for_reports =
+      block_reports_missing_ > 0 && options_.sabotage != ClusterSabotage::closes_pass_early;
+  if (!complete_sum_ || waits_for_reports) return;
+  ReducePart all = *std::exchange(complete_sum_, std::nullopt);
+  ReduceSum sum{all.round, all.cut ? std::nullopt : all.closes, {}, stopping_};
+  if (all.closes) paused_ = false;
+  if (sum.closes && *sum.closes == log_.pass()) {
+    sum.totals =
+        log_.close(std::move(all.values), elapsed(now).seconds(), std::move(all.restart_points));
+  } else {
+    sum.totals.reduced = std::move(all.values);
+  }
+  out.send(options_.self, Kind::reduce_sum, sum.encode());
+}
+
+// One late worker holds up the part of a whole subtree. The heartbeats tell which nodes of that
+// subtree have done their share.
+std::vector<WorkerId> WorkCoordinator::late_workers(const Reducer::Waiting& sum) const {
+  std::vector<WorkerId> late = sum.missing;
+  std::erase_if(late, [&](WorkerId worker) {
+    const auto awaited = awaited_sums_.find(node_of(worker, membership_));
+    return awaited != awaited_sums_.end() && awaited->second == sum.round;
+  });
+  return late.empty() ? sum.missing : late;
 }
 
 bool WorkCoordinator::on_finished(WorkerId worker, Instant now) {
@@ -166,7 +187,7 @@ void WorkCoordinator::describe_waits(Heartbeat& heartbeat, Instant now) const {
   const auto reduce = reducer_.waiting();
   if (reduce && now - reduce->since >= kShortestReportedWait) {
     heartbeat.reduce_waits_for =
-        fmt::format("reduce {} of {}", reduce->round, names_of(reduce->missing, membership_));
+        fmt::format("reduce {} of {}", reduce->round, names_of(late_workers(*reduce), membership_));
   }
   if (!finished_.empty() && now - first_finished_ >= kShortestReportedWait) {
     std::vector<WorkerId> missing;

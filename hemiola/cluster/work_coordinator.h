@@ -53,7 +53,12 @@ class WorkCoordinator {
   [[nodiscard]] std::string on_want_block(const WantBlock& want, Outbox& out);
   [[nodiscard]] std::string on_reduce_part(ReducePart part, Instant now, Outbox& out);
 
-  void on_blocks_done(const BlocksDone& done);
+  // Whether all workers of the part exist.
+  bool covers(const ReducePart& part) const { return reducer_.covers(part); }
+  // The node's latest heartbeat had this Heartbeat::awaited_sum.
+  void note_awaited_sum(NodeId node, std::optional<uint32_t> round) { awaited_sums_[node] = round; }
+
+  void on_blocks_done(const BlocksDone& done, Instant now, Outbox& out);
   // Returns true once all workers have finished.
   bool on_finished(WorkerId worker, Instant now);
 
@@ -69,6 +74,8 @@ class WorkCoordinator {
   BlockScheduler& scheduler() { return schedulers_.at(recent_plans_.back()); }
   bool knows_plan_of(uint32_t pass) const { return planned_pass_ && *planned_pass_ >= pass; }
   void refuse_block(const WantBlock& want, Outbox& out);
+  void announce_sum_if_due(Instant now, Outbox& out);
+  std::vector<WorkerId> late_workers(const Reducer::Waiting& sum) const;
 
   const ClusterOptions& options_;
   const Membership& membership_;
@@ -94,11 +101,12 @@ class WorkCoordinator {
   bool paused_ = false;
   bool stopping_ = false;
 
-  // Adds up the workers' contributions to a sum.
+  // Adds up the contributions of the leader's workers and of its children (sum_tree.h).
   Reducer reducer_{0};
-  // Of the current sum:
-  bool pass_was_cut_ = false;                 // a worker was refused a block, so no pass closes
-  std::vector<RestartPoint> restart_points_;  // from worker 0; see progress_log.h
+  std::optional<ReducePart> complete_sum_;  // while it waits for reports of finished blocks
+  // The BlocksDone messages that sums have announced, minus those that have arrived.
+  int64_t block_reports_missing_ = 0;
+  std::map<NodeId, std::optional<uint32_t>> awaited_sums_;
 
   // The workers that have finished, and when the first of them did.
   std::set<WorkerId> finished_;

@@ -24,6 +24,18 @@ void WorkerCalls::on_membership_changed() {
   }
   pending_.clear();
   fixed_shares_.clear();
+  block_reports_ = 0;
+}
+
+std::optional<uint32_t> WorkerCalls::awaited_sum() const {
+  std::optional<uint32_t> round;
+  uint32_t waiting = 0;
+  for (const PendingCall& pending : pending_) {
+    if (pending.call->op != ClusterOp::reduce) continue;
+    round = static_cast<const Reduce*>(pending.call)->round;
+    ++waiting;
+  }
+  return waiting == options_.workers ? round : std::nullopt;
 }
 
 void WorkerCalls::start_work(const ProgressLog& log) {
@@ -50,6 +62,7 @@ void WorkerCalls::report_done(uint32_t pass, std::vector<BlockDone>& done, Outbo
   if (done.empty()) return;
   const BlocksDone message{pass, std::exchange(done, {})};
   const Bytes body = message.encode();
+  ++block_reports_;
   for (size_t rank = 0; rank < membership_.nodes() && rank < 2; ++rank) {
     out.send(membership_.members[rank].node, Kind::blocks_done, body);
   }
@@ -96,12 +109,13 @@ void WorkerCalls::take_fixed_block(NextBlock& call, bool job_is_stopping, Outbox
   out.complete(call);
 }
 
-void WorkerCalls::reduce(Reduce& call, Instant now, Outbox& out) {
+ReducePart WorkerCalls::reduce(Reduce& call, Instant now, Outbox& out) {
   if (call.closes) report_done(*call.closes, call.done, out);
   pending_.push_back({&call, now});
   ReducePart part{call.worker, call.round, call.closes, call.values, call.cut, {}};
   if (call.closes && call.worker == WorkerId{0}) part.restart_points = call.restart_points;
-  out.send(leader(), Kind::reduce_part, part.encode());
+  part.block_reports = std::exchange(block_reports_, 0);
+  return part;
 }
 
 void WorkerCalls::finish(ClusterCall& call, Instant now, Outbox& out) {

@@ -33,6 +33,8 @@ class WorkerCalls {
   bool knows_of_work() const { return !log_.history().empty(); }
   // How many blocks the workers had received but not finished when they last worked.
   size_t unfinished_blocks() const { return unfinished_blocks_.size(); }
+  // The round of the sum for which all workers of this node are waiting, if there is one.
+  std::optional<uint32_t> awaited_sum() const;
 
   // Sets the log of a job that is resumed from a checkpoint.
   void resume_from(ProgressLog log);
@@ -53,7 +55,8 @@ class WorkerCalls {
   // REQUIRES: start_work() was called under the current membership.
   void request_blocks(NextBlock& call, Instant now, Outbox& out);
   void take_fixed_block(NextBlock& call, bool job_is_stopping, Outbox& out);
-  void reduce(Reduce& call, Instant now, Outbox& out);
+  // Returns the worker's contribution, which the caller sends up the tree of sums (sum_tree.h).
+  [[nodiscard]] ReducePart reduce(Reduce& call, Instant now, Outbox& out);
   void finish(ClusterCall& call, Instant now, Outbox& out);
 
   // Messages from other nodes.
@@ -88,6 +91,7 @@ class WorkerCalls {
   ProgressLog resumed_log_;   // what was done before the job was resumed
   ProgressLog log_at_start_;  // what was done when work began under this membership
   std::set<uint32_t> unfinished_blocks_;
+  uint32_t block_reports_ = 0;  // BlocksDone messages since the last contribution to a sum
 
   std::vector<PendingCall> pending_;  // in order of posting
   std::map<WorkerId, FixedShare> fixed_shares_;

@@ -26,12 +26,18 @@ void NodeCore::replace(StateMachineId id, std::unique_ptr<StateMachine> machine)
 }
 
 void NodeCore::on(Event event, Instant now, Outbox& out) {
-  if (!observer_) return handle(event, now, out);
+  if (const auto* up = std::get_if<PeerUp>(&event)) unopened_links_.release(up->peer, out.sends);
   const size_t sends = out.sends.size(), completions = out.completions.size();
-  observer_->before_event(event, now);
+  if (observer_) observer_->before_event(event, now);
   handle(event, now, out);
-  observer_->after_event(std::span(out.sends).subspan(sends),
-                         std::span(out.completions).subspan(completions));
+  if (observer_) {
+    observer_->after_event(std::span(out.sends).subspan(sends),
+                           std::span(out.completions).subspan(completions));
+  }
+  for (const NodeId peer : unopened_links_.hold_back(out.sends, sends)) {
+    Event wanted{LinkWanted{peer}};
+    dispatch(StateMachineId::cluster, wanted, now, out);
+  }
 }
 
 void NodeCore::handle(Event& event, Instant now, Outbox& out) {
@@ -68,6 +74,7 @@ void NodeCore::notice(const Notice& notice, Instant now, Outbox& out) {
     }
     parting_ = false;
     held_events_.clear();
+    unopened_links_.reset(changed->unopened_links);
     if (prepared_ && !state_failed_ && renew_ && membership_.has(self_)) renew_(membership_);
   }
   Event copy{notice};

@@ -14,6 +14,8 @@
 // - They get only messages of their own generation. Older ones are dropped, and newer ones are kept
 //   until their generation begins.
 //
+// It also holds back the messages for links that are opened on demand (core/unopened_links.h).
+//
 // A node may join while it is still loading its data. Its first state machines of shared state are
 // then created when the event Prepared reports that the data are loaded, and receive the events of
 // the current generation that they have missed.
@@ -27,6 +29,7 @@
 #include <vector>
 
 #include "hemiola/core/state_machine.h"
+#include "hemiola/core/unopened_links.h"
 
 namespace hemiola {
 
@@ -98,6 +101,7 @@ class NodeCore {
   std::vector<std::pair<StateMachineId, Event>> held_events_;
   std::function<void(const Membership&)> renew_;
   std::vector<Envelope> early_messages_;  // messages of later generations
+  UnopenedLinks unopened_links_;
   std::array<std::unique_ptr<StateMachine>, 7> machines_;
   EventObserver* observer_ = nullptr;
 };

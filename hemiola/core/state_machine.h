@@ -82,6 +82,11 @@ struct PeerLost {
   ErrorCode code = ErrorCode::unavailable;  // if final: other_job or invalid_input
 };
 
+// A message waits for this peer, to which no link has been opened yet (core/unopened_links.h).
+struct LinkWanted {
+  NodeId peer;
+};
+
 // All workers of this node have stopped, as StopWorkers has requested.
 struct WorkersStopped {};
 // This node has loaded its data, or has failed to, in which case `error` says why. Nodes compare
@@ -138,8 +143,10 @@ struct StopWorkers {};
 // A new generation begins with these nodes.
 struct MembershipChanged {
   Membership membership;
+  // The members to which a link is opened only when there is a message for them.
+  std::vector<NodeId> unopened_links{};
 };
-// The links to all members are established.
+// Messages can be sent to all members, because their links are established or open on demand.
 struct Connected {};
 // How many rows of failed nodes this node has restored as their new owner, by their source.
 struct RowsRecovered {
@@ -195,7 +202,7 @@ using Notice = std::variant<MembershipChanged, JobStarted, JobOver, StopWorkers,
 
 using Event =
     std::variant<MessageArrived, TimerFired, CallPosted, PeerUp, PeerLost, Notice, WorkersStopped,
-                 MembershipStored, StoreLost, LeaveAsked, Prepared, StateFailed>;
+                 MembershipStored, StoreLost, LeaveAsked, Prepared, StateFailed, LinkWanted>;
 
 // The effects of handling an event. Each list is carried out in order. Drivers begin with `sends`,
 // so when a call completes, its messages are already on their way.
@@ -217,6 +224,9 @@ struct Outbox {
   struct Dial {
     NodeId peer;
     std::string address;
+    // The peer is known to have listened there. If its machine now refuses the connection, the
+    // process has ended, and PeerLost with `closed` follows at once.
+    bool has_listened = false;
   };
   // Asks the membership store to replace generation `after` by `membership` (compare-and-swap). The
   // answer is MembershipStored with whatever the store then holds.
@@ -250,7 +260,9 @@ struct Outbox {
     completions.push_back(&call);
   }
   void notify(Notice notice) { notices.push_back(std::move(notice)); }
-  void dial(NodeId peer, std::string address) { dials.push_back({peer, std::move(address)}); }
+  void dial(NodeId peer, std::string address, bool has_listened = false) {
+    dials.push_back({peer, std::move(address), has_listened});
+  }
   void log(Level level, std::string text) { lines.push_back({level, std::move(text)}); }
 
   void clear() {

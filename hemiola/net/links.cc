@@ -36,11 +36,14 @@ struct Links::Connection {
   std::string where;
   Instant deadline;  // for the handshake
   bool connecting = false;
+  int connect_error = 0;  // the system's number, if connect() has failed
   bool dirty = false;
   bool reading = false;
   bool failed = false;
   bool retry = false;
-  bool gone = false;  // the other end was closed before it was answered
+  bool gone = false;        // the other end was closed before it was answered
+  bool has_spoken = false;  // some bytes have arrived
+  bool closed_without_hello = false;
   bool wants_out = false;
   bool ending = false;
   // Set if the handshake failed in a way that retrying cannot fix.
@@ -64,6 +67,9 @@ struct Links::Peer {
   Instant deadline;
   Instant next_try;
   uint32_t tries = 0;
+  bool has_listened = false;  // see Outbox::Dial
+  size_t addresses = 0;       // to which `address` resolves; they are tried in turn
+  uint32_t refusals = 0;      // of the latest attempts, in a row
   Connection* attempt = nullptr;
   std::string last_why;
 
@@ -124,15 +130,17 @@ void Links::accept_all(Instant now) {
   }
 }
 
-void Links::dial(NodeId to, const std::string& address, Instant now) {
+void Links::dial(const Outbox::Dial& request, Instant now) {
+  const NodeId to = request.peer;
   HEMIOLA_CHECK(to.value < peers_.size() && to != options_.identity.self);
   Peer& peer = peers_[to.value];
-  peer.address = address;
+  peer.address = request.address;
+  peer.has_listened = request.has_listened;
   if (peer.up || peer.dialling) return;
   peer.dialling = true;
   peer.deadline = now + milliseconds(options_.join_ms);
   peer.next_try = now;
-  peer.tries = 0;
+  peer.tries = peer.refusals = 0;
   peer.last_why = "no answer";
   want_tick(now);
 }
@@ -142,8 +150,9 @@ void Links::attempt(NodeId to, Instant now) {
   try {
     const auto all = resolve(Address::parse(peer.address));
     const SocketAddress& at = all[peer.tries % all.size()];
+    peer.addresses = all.size();
     Fd fd = start_connect(at);
-    if (!fd) return retry_dial(to, system_text(errno), now);
+    if (!fd) return on_connect_failed(to, errno, now);
     const bool tls = wants_tls(at);
     auto handshake = Handshake::dial(options_.identity, to, tls, random_nonce());
     const bool tcp = at.storage.ss_family != AF_UNIX;
@@ -164,6 +173,17 @@ void Links::hang_up(NodeId node) {
   if (!peer.connection) return;
   flush(*peer.connection);
   fail(*peer.connection, "hung up", false);
+}
+
+// A name may also have addresses at which the peer has never listened, so all must refuse.
+void Links::on_connect_failed(NodeId to, int error, Instant now) {
+  Peer& peer = peers_[to.value];
+  peer.refusals = error == ECONNREFUSED || error == ENOENT ? peer.refusals + 1 : 0;
+  if (!peer.has_listened || peer.refusals < peer.addresses) {
+    return retry_dial(to, system_text(error), now);
+  }
+  peer.dialling = false;
+  lost({.peer = to, .why = node_text(to) + ": " + system_text(error), .closed = true});
 }
 
 void Links::retry_dial(NodeId to, std::string why, Instant now) {
@@ -187,6 +207,7 @@ void Links::connected(Connection& connection) {
   int error = 0;
   socklen_t size = sizeof(error);
   ::getsockopt(connection.fd.get(), SOL_SOCKET, SO_ERROR, &error, &size);
+  connection.connect_error = error;
   if (error != 0) return fail(connection, system_text(error), true);
   connection.connecting = false;
   poller_.change(connection.fd.get(), connection.token, kArrivals);
@@ -204,7 +225,11 @@ void Links::read_handshake(Connection& connection, Instant now) {
         ::recv(connection.fd.get(), into, sizeof(Block) - connection.received_bytes, 0);
     if (got < 0 && errno == EAGAIN) return;
     if (got < 0 && errno == EINTR) continue;
-    if (got <= 0) return fail(connection, "it closed the connection while authenticating", true);
+    if (got <= 0) {
+      connection.closed_without_hello = !connection.has_spoken;
+      return fail(connection, "it closed the connection while authenticating", true);
+    }
+    connection.has_spoken = true;
     connection.received_bytes += static_cast<size_t>(got);
     if (connection.received_bytes == sizeof(Block)) {
       connection.received_bytes = 0;
@@ -454,11 +479,19 @@ void Links::remove_connection(Connection& connection, Instant now) {
     return want_tick(*peer.grace);
   }
   if (peer.up || !peer.dialling) return;
+  if (connection.connect_error != 0) return on_connect_failed(node, connection.connect_error, now);
   if (connection.retry) return retry_dial(node, connection.why, now);
   end_dial(node, connection.why, connection.refused);
 }
 
 void Links::stranger_failed(const Connection& connection) {
+  // When two nodes dial each other at the same moment, they drop one of the two connections. That
+  // may happen before its dialler has said who it is.
+  const NodeId claimed = connection.handshake.peer();
+  const bool is_second_connection =
+      connection.retry && claimed.value < peers_.size() &&
+      (peers_[claimed.value].connection || peers_[claimed.value].dialling);
+  if (is_second_connection || connection.closed_without_hello) return;
   // After these, only every thousandth, so that a port scan cannot flood the log.
   constexpr uint64_t kLoggedInFull = 20;
   if (++strangers_refused_ > kLoggedInFull && strangers_refused_ % 1000 != 0) return;

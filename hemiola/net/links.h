@@ -61,7 +61,7 @@ class Links {
   ~Links();
 
   // Opens a connection ("dials"). peer_up or peer_lost follows, unless the link exists already.
-  void dial(NodeId peer, const std::string& address, Instant now);
+  void dial(const Outbox::Dial& request, Instant now);
 
   // Ends a dial, and closes the link once all queued bytes are sent. peer_lost may follow.
   void hang_up(NodeId peer);
@@ -122,6 +122,8 @@ class Links {
   void fail(Connection& connection, std::string why, bool retry);
   void remove_connection(Connection& connection, Instant now);
   void lost(PeerLost loss);
+  // connect() has failed with the system's error number `error`.
+  void on_connect_failed(NodeId peer, int error, Instant now);
   void retry_dial(NodeId peer, std::string why, Instant now);
   void end_dial(NodeId peer, const std::string& why,
                 std::optional<ErrorCode> refusal = std::nullopt);

@@ -393,27 +393,63 @@ struct SteppedLinks final : LinkSink {
       links.ready(event.data.u64, event.events, now);
     }
     links.read_on(now);
+    links.settle(now);
     links.flush();
   }
 
   void message(Envelope&& envelope) override { got.push_back(std::move(envelope)); }
   void peer_up(NodeId, bool) override { is_up = true; }
-  void peer_lost(PeerLost loss) override { ADD_FAILURE() << loss.why; }
-  void log(Level, std::string) override {}
+  void peer_lost(PeerLost loss) override { losses.push_back(std::move(loss)); }
+  void log(Level, std::string text) override { lines.push_back(std::move(text)); }
 
   LinksOptions options;
   Poller poller;
   Links links;
   bool is_up = false;
   std::vector<Envelope> got;
+  std::vector<PeerLost> losses;
+  std::vector<std::string> lines;
 };
+
+TEST(Links, Two_nodes_that_dial_each_other_keep_one_connection_and_log_nothing) {
+  for (uint64_t seed = 0; seed < 100; ++seed) {
+    Listener listeners[] = {Listener::open(toy_address(Over::unix_sockets, "both0")),
+                            Listener::open(toy_address(Over::unix_sockets, "both1"))};
+    const std::string addresses[] = {listeners[0].address(), listeners[1].address()};
+    SteppedLinks nodes[] = {{0, std::move(listeners[0])}, {1, std::move(listeners[1])}};
+    for (const uint32_t n : {0u, 1u})
+      nodes[n].links.dial({NodeId{1 - n}, addresses[1 - n], true}, {});
+    Random random(seed);
+    for (int step = 0; step < 100; ++step) nodes[random.below(2)].step({});
+    for (const SteppedLinks& node : nodes) {
+      EXPECT_TRUE(node.is_up) << seed;
+      EXPECT_EQ(node.links.connections(), 1u) << seed;
+      EXPECT_TRUE(node.losses.empty()) << seed;
+      EXPECT_EQ(node.lines, std::vector<std::string>()) << seed;
+    }
+  }
+}
+
+TEST(Links, A_refusal_shows_that_a_peer_has_ended_only_if_it_has_listened_before) {
+  for (const Over over : {Over::unix_sockets, Over::tcp}) {
+    const std::string address = Listener::open(toy_address(over, "ended")).address();
+    for (const bool has_listened : {false, true}) {
+      SteppedLinks node(0, Listener::none());
+      node.links.dial({NodeId{1}, address, has_listened}, {});
+      do node.step({});
+      while (node.links.connections() > 0);
+      ASSERT_EQ(node.losses.size(), has_listened ? 1u : 0u);
+      EXPECT_TRUE(!has_listened || node.losses[0].closed);
+    }
+  }
+}
 
 TEST(Links, Model_data_that_trickle_in_stand_in_for_the_heartbeats_behind_them) {
   Listener listener = Listener::open(toy_address(Over::unix_sockets, "trickle"));
   const std::string address = listener.address();
   SteppedLinks sender(0, Listener::none()), receiver(1, std::move(listener));
   Instant now;
-  sender.links.dial(NodeId{1}, address, now);
+  sender.links.dial({NodeId{1}, address}, now);
   const Bytes frame = Bytes::copy_of(std::string(32 << 20, 'x'));
   sender.links.send(NodeId{1}, Kind::state_chunk, Generation{1}, frame);
   EXPECT_EQ(sender.links.backlog(), 0u) << "not even while the link is being set up";
@@ -436,6 +472,7 @@ TEST(Links, Model_data_that_trickle_in_stand_in_for_the_heartbeats_behind_them) 
   // A sender that has stopped is silent, although its frame is unfinished.
   receiver.step(now + seconds(1));
   EXPECT_EQ(receiver.got.size(), 5u);
+  EXPECT_TRUE(sender.losses.empty() && receiver.losses.empty());
 }
 
 }  // namespace

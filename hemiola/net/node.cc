@@ -236,7 +236,7 @@ void Node::carry_out() {
     timers_.push({wake.when, timers_made_++, wake.target, wake.tag});
   }
   for (const NodeId peer : out_.hangups) links_.hang_up(peer);
-  for (const auto& dial : out_.dials) links_.dial(dial.peer, dial.address, now_);
+  for (const auto& dial : out_.dials) links_.dial(dial, now_);
   for (auto& proposal : out_.proposals) {
     if (options_.propose) options_.propose(std::move(proposal));
   }

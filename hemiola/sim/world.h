@@ -262,7 +262,7 @@ class World {
   void unwind_workers(const std::string& reason);
 
   // Connections and faults.
-  void dial(NodeId from, NodeId to, Instant at);
+  void dial(NodeId from, NodeId to, Instant at, bool has_listened = false);  // see Outbox::Dial
   void connect(const Record& record);
   void peer_up(uint32_t slot);
   // Schedules the event that tells the node `at_end` that it has lost its connection to `peer`.

@@ -79,12 +79,16 @@ void World::lose_all(std::vector<uint32_t>& slots) {
 
 // ---- connections
 
-void World::dial(NodeId from, NodeId to, Instant at) {
-  if (to.value >= nodes_.size() || to == from || gone(to)) {
-    return lose(from, to, "nobody answers at this address", at);
-  }
+void World::dial(NodeId from, NodeId to, Instant at, bool has_listened) {
+  constexpr const char* kNobody = "nobody answers at this address";
+  if (to.value >= nodes_.size() || to == from) return lose(from, to, kNobody, at);
   Link& there = network_->link(from, to);
   Link& back = network_->link(to, from);
+  if (gone(to)) {
+    // The peer's machine refuses the connection, which needs a working network.
+    const bool is_refused = at >= std::max({there.down_until, there.held_until, back.held_until});
+    return lose(from, to, kNobody, at, has_listened && is_refused);
+  }
   if (there.open) return;
   there.dialled = true;
   // PeerUp is in flight, unless the other end only believes that it is connected.

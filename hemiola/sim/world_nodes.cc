@@ -147,7 +147,7 @@ void World::carry_out(NodeId id, int64_t cost_ns) {
   }
   for (Notice& notice : out_.notices) act_on(id, notice);
   for (const NodeId peer : out_.hangups) close(id, peer, {}, "it hung up");
-  for (const Outbox::Dial& request : out_.dials) dial(id, request.peer, at);
+  for (const Outbox::Dial& request : out_.dials) dial(id, request.peer, at, request.has_listened);
   for (Outbox::Proposal& proposal : out_.proposals) {
     push(at + network_->up_to(options_.network.notice),
          {.what = What::ask_store,

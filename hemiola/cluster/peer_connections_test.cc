@@ -1,0 +1,88 @@
+// Links that a large job opens on demand.
+#include <gtest/gtest.h>
+
+#include "hemiola/cluster/harness_test.h"
+
+namespace hemiola {
+namespace {
+
+// In its tree of sums (sum_tree.h), node 4 is the parent of nodes 5 and 6.
+struct LargeJob {
+  static constexpr uint32_t kNodes = 25;
+
+  explicit LargeJob(ClusterSabotage sabotage = ClusterSabotage::none) {
+    for (uint32_t node = 0; node < kNodes; ++node) {
+      harness.options(node).survives_failures = true;
+      harness.options(node).sabotage = sabotage;
+    }
+    harness.show_messages(false);
+    harness.start_all();
+    harness.advance(seconds(2));
+    harness.tamper([this](Envelope& message) {
+      if (message.kind == Kind::membership && !next) next = decode_membership(message.body);
+    });
+  }
+
+  void contribute_to_sum(uint32_t node) {
+    harness.post(std::make_shared<Reduce>(), WorkerId{node});
+    harness.advance(seconds(2));
+  }
+
+  // The nodes that the second membership leaves out.
+  std::set<uint32_t> removed() const {
+    std::set<uint32_t> nodes;
+    for (uint32_t node = 0; next && node < kNodes; ++node) {
+      if (!next->has(NodeId{node})) nodes.insert(node);
+    }
+    return nodes;
+  }
+
+  Harness harness{kNodes, 1};
+  std::optional<Membership> next;
+};
+
+TEST(LinksOnDemand, A_node_connects_to_the_leader_and_to_those_for_which_it_has_a_message) {
+  LargeJob job;
+  EXPECT_TRUE(job.harness.started(6));
+  EXPECT_EQ(job.harness.links(6), std::set{0u});
+  job.contribute_to_sum(6);
+  EXPECT_EQ(job.harness.links(6), (std::set{0u, 4u}));
+  EXPECT_EQ(job.harness.links(7), std::set{0u});
+}
+
+TEST(LinksOnDemand, A_crashed_node_is_removed_at_once_and_without_opening_links) {
+  LargeJob job;
+  job.harness.lose(9, "connection reset");
+  job.harness.deliver_all();
+  EXPECT_EQ(job.removed(), std::set{9u});
+  EXPECT_EQ(job.harness.links(6), std::set{0u});
+}
+
+TEST(LinksOnDemand, All_links_are_opened_when_a_node_falls_silent) {
+  LargeJob job;
+  job.harness.freeze(9);
+  job.harness.advance(seconds(2));
+  EXPECT_EQ(job.harness.links(6).size(), LargeJob::kNodes - 1);
+}
+
+// Node 4 reaches only the leader, but just one of its bad links is open. Judged by that link alone,
+// the younger node 6 would have to go.
+std::set<uint32_t> removed_when_one_open_link_fails(ClusterSabotage sabotage) {
+  LargeJob job(sabotage);
+  job.contribute_to_sum(6);
+  for (uint32_t node = 1; node < LargeJob::kNodes; ++node) job.harness.block(4, node);
+  job.harness.cut(4, 6, "connection timed out");
+  job.harness.advance(seconds(15));
+  return job.removed();
+}
+
+TEST(LinksOnDemand, The_unopened_links_show_which_end_of_a_failed_link_is_at_fault) {
+  EXPECT_EQ(removed_when_one_open_link_fails(ClusterSabotage::none), std::set{4u});
+}
+
+TEST(LinksOnDemand, Control_a_job_that_does_not_open_them_removes_the_healthy_end) {
+  EXPECT_EQ(removed_when_one_open_link_fails(ClusterSabotage::never_opens_all), std::set{6u});
+}
+
+}  // namespace
+}  // namespace hemiola
