@@ -105,7 +105,7 @@ NodeOrder LaunchPlaces::order_for(uint32_t node, bool later, uint32_t restarts) 
   const bool at_rendezvous = node == 0 && (!later || !job_has_begun());
   if (!options_.hosts.empty()) {
     const uint16_t port = at_rendezvous ? net::Address::parse(place.rendezvous).port : uint16_t{0};
-    place.listen = fmt::format("tcp:{}:{}", hosts_are_local_ ? "127.0.0.1" : "0.0.0.0", port);
+    place.listen = fmt::format("tcp:{}:{}", hosts_are_local_ ? host(node) : "0.0.0.0", port);
     place.host = host(node);
     order.flags.terminal = order.flags.terminal && node == 0;
   } else if (at_rendezvous) {

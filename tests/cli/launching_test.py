@@ -272,8 +272,8 @@ def test_hosts_are_reached_over_ssh(hemiola, path):
     ssh.chmod(0o755)
     notes = hemiola.folder / "notes"
     said = launched(hemiola, path, "ssh.sh", *SMALL, "--ssh", f"{ssh} -x", NOTES=str(notes),
-                    HOSTS="localhost,127.0.0.1")
-    assert sorted(notes.read_text().split()) == ["127.0.0.1", "localhost"]
+                    HOSTS="127.0.0.2,localhost")
+    assert sorted(notes.read_text().split()) == ["127.0.0.2", "localhost"]
     assert said, "the leader's output does not arrive"
     whole(hemiola.summary(), nodes=2)
 
