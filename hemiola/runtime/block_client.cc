@@ -10,6 +10,9 @@ constexpr Duration kShortBlock = milliseconds(20);
 // A request costs the nodes about 50 us, so a worker asks for this much work at once.
 constexpr Duration kWorkPerRequest = milliseconds(5);
 constexpr int64_t kMaxBlocksPerRequest = 32;
+// One node answers all requests. So that their rate stays the same however large the job is, the
+// two limits above are multiplied by the number of groups of this many workers.
+constexpr int64_t kWorkersPerScale = 16;
 
 }  // namespace
 
@@ -81,9 +84,11 @@ std::optional<Work> BlockClient::next() {
 
 void BlockClient::adapt(Duration took, Duration busy, bool has_examples, const Place& place,
                         bool merges) {
-  blocks_are_short_ = busy < kShortBlock && place.nodes > 1;
-  const int64_t fit = blocks_are_short_ && has_examples ? kWorkPerRequest.ns / (took.ns + 1) : 1;
-  batch_ = static_cast<uint32_t>(std::clamp<int64_t>(fit, 1, kMaxBlocksPerRequest));
+  const int64_t scale = std::max<int64_t>(1, place.workers() / kWorkersPerScale);
+  const Duration work_per_request{scale * kWorkPerRequest.ns};
+  blocks_are_short_ = busy < std::max(kShortBlock, work_per_request) && place.nodes > 1;
+  const int64_t fit = blocks_are_short_ && has_examples ? work_per_request.ns / (took.ns + 1) : 1;
+  batch_ = static_cast<uint32_t>(std::clamp<int64_t>(fit, 1, scale * kMaxBlocksPerRequest));
   // Nodes that merge take their whole share of a short pass, of which the scheduler would give an
   // eighth. Asking early would then take the blocks of nodes that have not asked yet.
   if (merges && pass_.plan->blocks.size() <= batch_ / 2 * place.workers()) {

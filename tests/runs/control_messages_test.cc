@@ -112,5 +112,31 @@ TEST(SlowControlMessages, Grow_at_most_logarithmically_up_to_256_nodes) {
   for (const std::string& scheme : kSchemes) expect_logarithmic_growth(scheme, 256);
 }
 
+// The messages of the whole job that a thousand more blocks of 1 ms for each worker cause, without
+// those that would be sent anyway during that second.
+double messages_for_short_blocks(int nodes) {
+  const auto messages = [&](size_t blocks_per_worker, size_t idle_seconds) {
+    Config config =
+        silent({.nodes = nodes, .simulation = {.ns_per_example = 1e9 / kExamplesPerSecond}});
+    std::vector<RunFinished> results;
+    collect(config, results);
+    simulate(config, [&](Run& run) {
+      run.step(1 + idle_seconds * kExamplesPerSecond);
+      for ([[maybe_unused]] const Examples block :
+           run.blocks(blocks_per_worker * static_cast<size_t>(run.workers()), 1)) {
+      }
+    });
+    return static_cast<double>(results.at(0).summary->totals.messages);
+  };
+  return messages(2000, 0) - messages(1000, 1);
+}
+
+TEST(SlowControlMessages, The_scheduler_gets_no_more_requests_per_second_in_a_larger_job) {
+  const double few = messages_for_short_blocks(16), many = messages_for_short_blocks(64);
+  fmt::print("messages for a second of blocks: {} with 16 nodes, {} with 64\n", few, many);
+  EXPECT_GT(few, 0);
+  EXPECT_LE(many, 2 * few);  // with requests of a fixed size, there would be four times as many
+}
+
 }  // namespace
 }  // namespace hemiola::runtime
