@@ -113,22 +113,23 @@ TEST(SlowControlMessages, Grow_at_most_logarithmically_up_to_256_nodes) {
 }
 
 // The messages of the whole job that a thousand more blocks of 1 ms for each worker cause, without
-// those that would be sent anyway during that second.
+// those that the same steps would cause outside of blocks.
 double messages_for_short_blocks(int nodes) {
-  const auto messages = [&](size_t blocks_per_worker, size_t idle_seconds) {
-    Config config =
-        silent({.nodes = nodes, .simulation = {.ns_per_example = 1e9 / kExamplesPerSecond}});
+  const auto messages = [&](size_t blocks_per_worker, size_t plain_steps) {
+    Config config = silent({.nodes = nodes,
+                            .scheme = "async",
+                            .simulation = {.ns_per_example = 1e9 / kExamplesPerSecond}});
     std::vector<RunFinished> results;
     collect(config, results);
     simulate(config, [&](Run& run) {
-      run.step(1 + idle_seconds * kExamplesPerSecond);
+      for (size_t step = 0; step < plain_steps; ++step) run.step(1);
       for ([[maybe_unused]] const Examples block :
            run.blocks(blocks_per_worker * static_cast<size_t>(run.workers()), 1)) {
       }
     });
     return static_cast<double>(results.at(0).summary->totals.messages);
   };
-  return messages(2000, 0) - messages(1000, 1);
+  return messages(2000, 0) - messages(1000, 1000);
 }
 
 TEST(SlowControlMessages, The_scheduler_gets_no_more_requests_per_second_in_a_larger_job) {
