@@ -4,8 +4,9 @@
 // In a small job all nodes connect to each other before the work begins. In a large one
 // (heartbeat_plan.h) they connect only to the *leader*, the node that coordinates the job. The
 // other links are *unopened*, and are opened on demand: by either end when it has a first message
-// for the other (core/unopened_links.h), and all at once when a link is in doubt or the leader has
-// failed. The decision of who is removed (roll_call.h) thus still rests on the state of all links.
+// for the other (core/unopened_links.h), and all at once when some link has missed heartbeats or
+// the leader has failed. The decision of who is removed (roll_call.h) thus still rests on the state
+// of all links.
 //
 // An attempt that fails is repeated after a pause, which doubles each time. This class only keeps
 // the records and asks the network layer, real or simulated, to *dial*, which means to open a

@@ -52,10 +52,48 @@ TEST(LinksOnDemand, A_node_connects_to_the_leader_and_to_those_for_which_it_has_
 
 TEST(LinksOnDemand, A_crashed_node_is_removed_at_once_and_without_opening_links) {
   LargeJob job;
-  job.harness.lose(9, "connection reset");
+  job.contribute_to_sum(6);
+  job.harness.lose(6, "connection reset");
   job.harness.deliver_all();
-  EXPECT_EQ(job.removed(), std::set{9u});
-  EXPECT_EQ(job.harness.links(6), std::set{0u});
+  EXPECT_EQ(job.removed(), std::set{6u});
+  EXPECT_EQ(job.harness.links(7), std::set{0u});
+}
+
+TEST(LinksOnDemand, A_node_whose_only_link_breaks_gets_time_to_restore_it) {
+  LargeJob job;
+  job.harness.block(0, 9);
+  job.harness.cut(0, 9, "connection reset");
+  job.harness.freeze(9);  // so that it does not open its other links
+  job.harness.deliver_all();
+  EXPECT_FALSE(job.next);
+}
+
+TEST(LinksOnDemand, A_job_that_becomes_small_when_a_leaving_node_has_gone_opens_all_links) {
+  ClusterOptions options{.self = NodeId{1}, .nodes = 9, .instance = 2, .survives_failures = true};
+  options.address = options.rendezvous = "tcp:host:1";
+  Membership membership{.generation = Generation{2}};
+  for (uint32_t n = 0; n < 9; ++n) {
+    Member member;
+    member.node = NodeId{n};
+    member.first_worker = WorkerId{n};
+    member.workers = n < 8 ? 1 : 0;
+    member.instance = n + 1;
+    member.address = options.address;
+    (n < 8 ? membership.members : membership.leaving).push_back(member);
+  }
+  ClusterStateMachine node(options);
+  const auto dials_after = [&](Event event) {
+    Outbox out;
+    node.on(event, {}, out);
+    return out.dials.size();
+  };
+  const auto from_leader = [&](Kind kind, Bytes body) {
+    return MessageArrived{{NodeId{0}, NodeId{1}, membership.generation, kind, std::move(body)}};
+  };
+  dials_after(TimerFired{StateMachineId::cluster, 0});
+  dials_after(PeerUp{NodeId{0}});
+  EXPECT_EQ(dials_after(from_leader(Kind::membership, encode_membership(membership))), 0u);
+  EXPECT_EQ(dials_after(from_leader(Kind::start, Start{}.encode())), 6u);
 }
 
 TEST(LinksOnDemand, All_links_are_opened_when_a_node_falls_silent) {

@@ -34,6 +34,18 @@ bool has_link_being_opened(const Connectivity& known) {
   });
 }
 
+// True if only the deciding node has lost this one, and others could not test it for lack of a
+// link.
+bool lacks_second_witness(const Connectivity& known, NodeId node) {
+  bool untested = false;
+  for (const auto& [reporter, report] : known.reports) {
+    const Reception reception = state_in(report, node).worst();
+    if (reporter != known.self && reception >= Reception::overdue) return false;
+    untested = untested || reception == Reception::opening;
+  }
+  return untested;
+}
+
 }  // namespace
 
 void RollCall::begin_round(uint64_t heartbeat, bool recovered, Instant now) {
@@ -64,7 +76,7 @@ std::optional<Survivors> RollCall::decide(const LinkReport& own, bool has_state,
       options_.sabotage != ClusterSabotage::never_opens_all) {
     return std::nullopt;
   }
-  if (now - changed_ < time_to_wait(survivors, own)) return std::nullopt;
+  if (now - changed_ < time_to_wait(survivors, *known)) return std::nullopt;
   return survivors;
 }
 
@@ -108,20 +120,20 @@ void RollCall::note_failed_links(const Connectivity& known, Instant now) {
   failed_links_ = std::move(failed);
 }
 
-Duration RollCall::time_to_wait(const Survivors& survivors, const LinkReport& own) const {
+Duration RollCall::time_to_wait(const Survivors& survivors, const Connectivity& known) const {
   const size_t not_replaced = std::ranges::count_if(membership_.members, [&](const Member& m) {
     return !was_lost_by(links_, m.node, LossCause::replaced);
   });
   if (options_.sabotage == ClusterSabotage::ignores_quorum) return {};
   const bool others_could_propose = options_.membership_storage == MembershipStorage::store;
-  if (others_could_propose && survivors.has_quorum() && survivors.waiting_may_save_rows) {
-    return kWaitBeforeLosingRows;
-  }
-  if (others_could_propose && survivors.has_quorum() && 2 * survivors.staying < not_replaced) {
-    return kMinorityWait;
+  if (others_could_propose && survivors.has_quorum()) {
+    const Duration wait = (survivors.waiting_may_save_rows ? kWaitBeforeLosingRows : Duration{}) +
+                          (2 * survivors.staying < not_replaced ? kMinorityWait : Duration{});
+    if (wait > Duration{}) return wait;
   }
   const bool seen_here = std::ranges::all_of(survivors.removed, [&](NodeId node) {
-    return state_in(own, node).inbound == Reception::failed;
+    return state_in(known.reports.at(known.self), node).inbound == Reception::failed &&
+           !lacks_second_witness(known, node);
   });
   const bool clear = survivors.only_unreachable_removed && seen_here && !recovering_ &&
                      !survivors.follows_its_neighbour;

@@ -12,6 +12,7 @@
 //  - Whenever the set of its own failed links changes, the *caller* (the node that holds the roll
 //    call) discards earlier answers.
 //  - The caller decides at once only if nobody, itself included, hears the nodes to be removed.
+//    If others have no link to such a node yet, at least one of them must have lost it too.
 //    Otherwise it waits until no link has failed or recovered for ClusterOptions::link_patience.
 //    It also waits that long before it removes the neighbour of a node that has just gone
 //    (neighbours in the list hold each other's backups of the model's rows), because answers that
@@ -21,9 +22,9 @@
 //  - Before it removes both a node and the holder of its backups, it gives them longer to return.
 //    It waits equally long if a link whose state it does not know may force that removal later.
 //  - One side of a network partition may continue only with a quorum: half of the members that may
-//    be running. Members that closed their connections count as not running, but a firewall can
-//    forge such a close. A side whose quorum depends on that therefore waits longer, so that the
-//    true majority can propose its membership first.
+//    be running. Members that closed or refused their connections count as not running, but a
+//    firewall can forge that. A side whose quorum depends on that therefore waits longer, so that
+//    the true majority can propose its membership first.
 #pragma once
 
 #include <optional>
@@ -55,7 +56,7 @@ class RollCall {
   // Combines the reports of all members; nullopt if that is not possible yet.
   std::optional<Connectivity> gather(const LinkReport& own, bool has_state) const;
   void note_failed_links(const Connectivity& known, Instant now);
-  Duration time_to_wait(const Survivors& survivors, const LinkReport& own) const;
+  Duration time_to_wait(const Survivors& survivors, const Connectivity& known) const;
 
   const ClusterOptions& options_;
   const Membership& membership_;

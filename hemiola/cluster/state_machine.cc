@@ -448,7 +448,7 @@ bool ClusterStateMachine::on_leader_message(const Envelope& message, Instant now
     case Kind::start: {
       const auto decoded = Start::decode(message.body);
       if (decoded && (phase_ == Phase::connecting || phase_ == Phase::running))
-        start(*decoded, out);
+        start(*decoded, now, out);
       return decoded.has_value();
     }
     case Kind::end: {

@@ -173,7 +173,7 @@ class ClusterStateMachine : public StateMachine {
   void open_link(NodeId peer, Instant now, Outbox& out);  // if it is an unopened one
   void open_all_links(Instant now, Outbox& out);
   void send_ready_if_due(Outbox& out);
-  void start(const Start& start, Outbox& out);
+  void start(const Start& start, Instant now, Outbox& out);
   void rebalance_if_due(Instant now, Outbox& out);
   // Handles an answer of the membership store.
   void on_stored(const Membership& membership, Instant now, Outbox& out);

@@ -195,7 +195,7 @@ void ClusterStateMachine::send_ready_if_due(Outbox& out) {
 }
 
 // If leaving nodes are still needed, Start comes a second time when they may go.
-void ClusterStateMachine::start(const Start& start, Outbox& out) {
+void ClusterStateMachine::start(const Start& start, Instant now, Outbox& out) {
   const bool leaves = membership_.leaves(options_.self);
   if (!start.needs_leaving_nodes) {
     if (leaves) return end_after_leaving(out);
@@ -204,6 +204,8 @@ void ClusterStateMachine::start(const Start& start, Outbox& out) {
       connections_.stop_dialling(m.node);
       detector_.forget(m.node);
     }
+    // Without them the job may be a small one, which relies on having all its links.
+    if (!heartbeat_plan_.is_large(membership_)) open_all_links(now, out);
   }
   if (std::exchange(phase_, Phase::running) == Phase::running) return;
   link_monitor_.links().begin_work(membership_);
