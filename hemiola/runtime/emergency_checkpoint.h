@@ -3,7 +3,7 @@
 // That happens when nodes and the membership store (the service that records which nodes are in the
 // job) are lost together: the surviving nodes may not form a new membership, but between them they
 // still have every row of the model's parameter tables, or its backup. Each writes what it has into
-// a file of its own, and the first of them combines these files into a checkpoint.
+// a file of its own, and the one with the lowest rank combines these files into a checkpoint.
 //
 // The job may still recover, so the files are written in the background. Small tables are copied
 // for that. Large ones are read in place, and their file is abandoned if the job continues.

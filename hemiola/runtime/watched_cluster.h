@@ -32,8 +32,9 @@ class WatchedCluster final : public ClusterStateMachine {
 
   std::function<void(BlockedJob)> on_blocked;  // called in the event loop's thread
   std::atomic<bool> reports_stragglers{true};
-  // These two describe the model, and must be set before the event Prepared is posted.
-  SharingOfModel sharing;        // for the advice
+  // These two describe the model, and must be set before the node reports that it has loaded its
+  // data (the event Prepared).
+  SharingOfModel sharing;        // how nodes share it, for the tuning hints of a slow run
   uint64_t averaged_values = 0;  // floats in the replicas of this node
   // Whether this class emits the event StopRequested at the next request to stop the job. The
   // thread that receives signals must not emit it, because a listener may block, and a second

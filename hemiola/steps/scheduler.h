@@ -27,8 +27,8 @@ class MicroBatchScheduler {
  public:
   explicit MicroBatchScheduler(uint32_t nodes);
 
-  // Begins a step, or its repetition. `accepted` says for each micro-batch whether a node has it in
-  // its sum already.
+  // Begins a step, or begins it again after a failure or an overflow of its sum. `accepted` says
+  // for each micro-batch whether a node has it in its sum already.
   void open(uint64_t step, std::vector<bool> accepted);
   // The node's training loop has reached the open (current) step, and is not computing anything.
   void set_idle(NodeId node);

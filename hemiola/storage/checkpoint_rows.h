@@ -24,8 +24,8 @@ class CheckpointRows final : public RowSource {
 
   // `begun` has the numbers of the checkpoints that this node began to write
   // (Checkpoints::begun()). `resumed` is the path of the checkpoint that the run has resumed from,
-  // or empty. `now` describes the running job's tables, and the row names in it must outlive this
-  // object.
+  // or empty. `now` describes the running job's tables, and the names (string ids) of rows in it
+  // must outlive this object.
   CheckpointRows(std::string folder, std::vector<uint32_t> begun, std::string resumed, JobData now,
                  Log log);
 

@@ -11,7 +11,7 @@
 
 namespace hemiola::table {
 
-// A view of records in a message or in the log of sent updates.
+// A view of records in a message or in the log that keeps sent updates for resending.
 class Records {
  public:
   // nullopt unless `bytes` are whole records with valid keys. `row_bytes` may be 0.
