@@ -6,7 +6,7 @@ set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)  # so that the libraries may go into a shared one
-set(HEMIOLA_SANITIZE "" CACHE STRING "address, undefined or thread: build with that sanitizer")
+set(HEMIOLA_SANITIZE "" CACHE STRING "sanitizers to build with: address,undefined or thread")
 if(NOT DEFINED CMAKE_UNITY_BUILD)
   set(CMAKE_UNITY_BUILD ON)  # no option: that would reach a project around this one
 endif()
@@ -31,8 +31,11 @@ if(HEMIOLA_SANITIZE)
   add_compile_options(-fsanitize=${HEMIOLA_SANITIZE} -fno-omit-frame-pointer
                       -fno-sanitize-recover=all)
   add_link_options(-fsanitize=${HEMIOLA_SANITIZE})
-  string(TOUPPER HEMIOLA_SANITIZE_${HEMIOLA_SANITIZE} sanitizer_macro)
-  add_compile_definitions(${sanitizer_macro})
+  string(REPLACE "," ";" sanitizers ${HEMIOLA_SANITIZE})
+  foreach(sanitizer ${sanitizers})
+    string(TOUPPER HEMIOLA_SANITIZE_${sanitizer} sanitizer_macro)
+    add_compile_definitions(${sanitizer_macro})
+  endforeach()
 endif()
 include_directories(${PROJECT_SOURCE_DIR}/include ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/apps)
 

@@ -1,5 +1,5 @@
 # Common commands. Everything works without make as well: see CONTRIBUTING.md.
-.PHONY: all test test-all demo picture docs wheel bench bench-peers format tidy dev asan ubsan tsan
+.PHONY: all test test-all demo picture docs wheel bench bench-peers format tidy dev asan tsan
 .PHONY: fuzz swarm sweeps clean
 
 all:           # the program, at build/hemiola
@@ -42,7 +42,7 @@ tidy:          # clang-tidy checks the files that differ from main; with FILES=-
 	scripts/lint_python.sh
 	scripts/clang_tidy.sh $(FILES)
 
-dev asan ubsan:
+dev asan:      # the C++ tests, with debug information or with the address and UB sanitizers
 	cmake --preset $@ && cmake --build --preset $@ --target tests && ctest --test-dir build-$@ -j 2
 
 tsan:

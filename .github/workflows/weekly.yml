@@ -20,7 +20,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        command: [make asan, make ubsan, scripts/fuzz.sh 600, make swarm SECONDS=1800]
+        command: [make asan, scripts/fuzz.sh 600, make swarm SECONDS=1800]
     steps:
       - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates
       - uses: actions/checkout@v5
