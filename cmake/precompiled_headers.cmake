@@ -7,8 +7,10 @@ set(standard_headers algorithm array atomic bit charconv chrono cmath cstring de
 list(TRANSFORM standard_headers REPLACE "(.+)" "<\\1>")
 
 # The optimisation of the tests' own code, which mostly calls libraries that are optimised. Tests
-# are compiled often and run once.
-set(HEMIOLA_TEST_OPTIMISATION $<$<CONFIG:Release>:-O0>)
+# are compiled often and run once. Only under the thread sanitizer would they then run too slowly.
+if(NOT HEMIOLA_SANITIZE STREQUAL "thread")
+  set(HEMIOLA_TEST_OPTIMISATION $<$<CONFIG:Release,RelWithDebInfo>:-O0>)
+endif()
 
 # Lets `target` use the precompiled header of that `kind`, which is made on first use.
 function(hemiola_precompile target kind)
