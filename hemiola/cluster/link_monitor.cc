@@ -29,9 +29,9 @@ NodeId LinkMonitor::most_senior_reachable() const {
 }
 
 void LinkMonitor::change_membership(const Membership& next, const std::set<NodeId>& connected,
-                                    bool on_demand, Instant now) {
+                                    bool is_large_job, Instant now) {
   if (options_.survives_failures)
-    links_.change_membership(membership_, next, connected, on_demand, now);
+    links_.change_membership(membership_, next, connected, is_large_job, now);
   failed_peers_.clear();
   end_roll_call();
 }

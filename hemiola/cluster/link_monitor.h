@@ -36,8 +36,8 @@ class LinkMonitor {
   NodeId most_senior_reachable() const;
 
   // Call this just before the membership is replaced by `next`. See MemberLinks for the arguments.
-  void change_membership(const Membership& next, const std::set<NodeId>& connected, bool on_demand,
-                         Instant now);
+  void change_membership(const Membership& next, const std::set<NodeId>& connected,
+                         bool is_large_job, Instant now);
   // Records the list of bad links in a member's heartbeat, which was sent under the membership with
   // the number `generation`. Returns true if a review is needed.
   bool take_report(NodeId from, Generation generation, const Heartbeat& heartbeat);

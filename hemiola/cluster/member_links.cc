@@ -15,19 +15,23 @@ LinkState state_in(const LinkReport& report, NodeId peer) {
   return at == report.end() ? LinkState{peer} : *at;
 }
 
+bool opens_on_demand(const Membership& membership, bool is_large_job, NodeId a, NodeId b) {
+  const NodeId leader = membership.party(0).node;
+  return is_large_job && a != leader && b != leader;
+}
+
 void MemberLinks::change_membership(const Membership& from, const Membership& to,
-                                    const std::set<NodeId>& connected, bool on_demand,
+                                    const std::set<NodeId>& connected, bool is_large_job,
                                     Instant now) {
   std::map<NodeId, Loss> losses;
   const std::set<NodeId> was_unopened = std::exchange(unopened_, {});
-  const NodeId leader = to.party(0).node;
   for (size_t i = 0; i < to.parties(); ++i) {
     const Member& m = to.party(i);
     if (m.node == options_.self || connected.contains(m.node)) continue;
     const bool has_met = from.has(m.node, m.instance);
     if (const Loss* known = has_met ? loss_of(m.node) : nullptr) {
       losses[m.node] = *known;
-    } else if (on_demand && m.node != leader && options_.self != leader) {
+    } else if (opens_on_demand(to, is_large_job, options_.self, m.node)) {
       unopened_.insert(m.node);
     } else {
       const Cause cause =

@@ -22,6 +22,10 @@ namespace hemiola {
 // How the report rates the link to `peer`. Links that it does not list are good.
 LinkState state_in(const LinkReport& report, NodeId peer);
 
+// Whether the link between two members is opened only when it is needed. That holds in a large job
+// (heartbeat_plan.h) for all links but those of the leader, which is the first member.
+bool opens_on_demand(const Membership& membership, bool is_large_job, NodeId a, NodeId b);
+
 class MemberLinks {
  public:
   // Why this node does not hear a member, from the weakest to the strongest evidence that the
@@ -45,10 +49,10 @@ class MemberLinks {
       : options_(options), detector_(detector) {}
 
   // Keeps what is known of members that are still without a connection, and forgets all else.
-  // `connected`: the peers to which this node has a connection. With `on_demand`, only the links of
-  // the leader, the first member, are expected to be opened now.
+  // `connected`: the peers to which this node has a connection. The other links are expected to be
+  // opened now, unless opens_on_demand() holds for them.
   void change_membership(const Membership& from, const Membership& to,
-                         const std::set<NodeId>& connected, bool on_demand, Instant now);
+                         const std::set<NodeId>& connected, bool is_large_job, Instant now);
   // The members to which this node has had no reason to connect yet.
   const std::set<NodeId>& unopened() const { return unopened_; }
   // This node begins to connect to such a member.

@@ -13,7 +13,7 @@ class MemberLinksTest : public testing::Test {
   MemberLinksTest() {
     for (uint32_t n = 0; n < 3; ++n)
       membership_.members.push_back({NodeId{n}, "", 1, WorkerId{n}, n});
-    links_.change_membership({}, membership_, {NodeId{1}}, /*on_demand=*/false, Instant{});
+    links_.change_membership({}, membership_, {NodeId{1}}, /*is_large_job=*/false, Instant{});
     detector_.watch(NodeId{1}, Instant{});
   }
   LinkState link(uint32_t peer, Duration after = {}) const {
@@ -44,7 +44,7 @@ TEST_F(MemberLinksTest, A_new_connection_does_not_end_a_loss_and_a_new_membershi
   links_.lose(NodeId{1}, Cause::closed, "closed", {});
   links_.lose(NodeId{1}, Cause::silent, "silent", {});
   links_.connected(NodeId{1});
-  links_.change_membership(membership_, membership_, {}, /*on_demand=*/false, {});
+  links_.change_membership(membership_, membership_, {}, /*is_large_job=*/false, {});
   EXPECT_EQ(links_.loss_of(NodeId{1})->cause, Cause::closed);
   EXPECT_TRUE(links_.restore(NodeId{1}));
   EXPECT_EQ(link(1).inbound, Reception::good);

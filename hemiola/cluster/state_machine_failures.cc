@@ -28,7 +28,7 @@ void ClusterStateMachine::on_member_lost(NodeId peer, MemberLinks::Cause cause,
                                          const std::string& why, Instant now, Outbox& out) {
   link_monitor_.links().lose(peer, cause, why, now);
   const bool on_demand =
-      heartbeat_plan_.is_large(membership_) && peer != leader() && options_.self != leader();
+      opens_on_demand(membership_, heartbeat_plan_.is_large(membership_), options_.self, peer);
   if ((peer < options_.self || on_demand) && !connections_.is_connected(peer) &&
       !connections_.is_dialling(peer)) {
     connections_.dial(peer, membership_.party(*membership_.position_of(peer)).address, now, out);
