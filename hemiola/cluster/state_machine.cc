@@ -118,7 +118,7 @@ void ClusterStateMachine::tick(Instant now, Outbox& out) {
     coordinator_->on_tick(now, out, status_.loading(), all_heard);
     status_.set_leader_status(coordinator_->waits(now), now);
   }
-  if (tracks_members() && leader() == options_.self) {
+  if (tracks_members() && leader() == options_.self && heartbeat_plan_.is_large(membership_)) {
     const MemberLinks& links = link_monitor_.links();
     heartbeat_plan_.note_doubt(links.any_in_doubt(links.report(membership_, now)));
   }
