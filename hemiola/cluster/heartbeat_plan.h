@@ -10,7 +10,9 @@
 //  - A probe that stays unanswered is no failure, because it may wait behind data on a slow link.
 //    The node only reports the link to the leader as overdue.
 //  - If any link is overdue or has failed, the leader's heartbeats put the job on alert. A node
-//    that misses the leader does not wait to be told. If the doubt lasts, the nodes also open the
+//    that misses the leader does not wait to be told.
+//  - A link is *in doubt* while a node reports it as overdue, failed, or being opened on demand. If
+//    some link is in doubt at two of the leader's heartbeats in a row, the nodes also open the
 //    links that they have not needed yet (peer_connections.h).
 //
 // A node therefore judges a link as failed only while all nodes send heartbeats on all links, and

@@ -1,5 +1,5 @@
-// The connections of one node: those that work, those that it is still trying to make, and those
-// that it has not needed yet.
+// The connections of one node: those that work, and those that it is still trying to make. The
+// state of the links that it has not needed yet is in MemberLinks (member_links.h).
 //
 // In a small job all nodes connect to each other before the work begins. In a large one
 // (heartbeat_plan.h) they connect only to the *leader*, the node that coordinates the job. The
@@ -38,8 +38,9 @@ class PeerConnections {
   // True if an attempt is under way, in which case a PeerLost event means that this attempt has
   // failed.
   bool awaits_result(NodeId peer) const;
-  // True if the peer is being dialled with `has_listened`, so a refusal shows that it has ended.
-  bool dials_listener(NodeId peer) const {
+  // True while an unopened link is being opened. Its peer is dialled with `has_listened`, so a
+  // refusal shows that it has ended.
+  bool is_opening_on_demand(NodeId peer) const {
     return is_dialling(peer) && dials_.at(peer).has_listened;
   }
   std::vector<NodeId> dialled_peers() const;

@@ -245,7 +245,7 @@ void ClusterStateMachine::check_silent_peers(Instant now, Outbox& out) {
 }
 
 void ClusterStateMachine::on_dial_failed(const PeerLost& lost, Instant now, Outbox& out) {
-  const bool has_ended = lost.closed && connections_.dials_listener(lost.peer);
+  const bool has_ended = lost.closed && connections_.is_opening_on_demand(lost.peer);
   if (has_ended && tracks_members() && membership_.has(lost.peer)) {
     connections_.retry_later(lost, now, out);
     link_monitor_.links().lose(lost.peer, MemberLinks::Cause::closed, lost.why, now);
@@ -264,7 +264,7 @@ void ClusterStateMachine::on_dial_failed(const PeerLost& lost, Instant now, Outb
 }
 
 void ClusterStateMachine::on_peer_up(NodeId peer, Instant now, Outbox& out) {
-  const bool was_unopened = connections_.dials_listener(peer);
+  const bool was_unopened = connections_.is_opening_on_demand(peer);
   connections_.on_connected(peer);
   link_monitor_.links().connected(peer);
   detector_.watch(peer, now);

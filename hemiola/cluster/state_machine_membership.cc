@@ -204,7 +204,7 @@ void ClusterStateMachine::start(const Start& start, Instant now, Outbox& out) {
       connections_.stop_dialling(m.node);
       detector_.forget(m.node);
     }
-    // Without them the job may be a small one, which relies on having all its links.
+    // Without the leaving nodes the job may be a small one, which relies on having all its links.
     if (!heartbeat_plan_.is_large(membership_)) open_all_links(now, out);
   }
   if (std::exchange(phase_, Phase::running) == Phase::running) return;
