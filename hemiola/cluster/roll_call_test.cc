@@ -111,6 +111,16 @@ TEST_F(RollCallTest, The_last_of_a_crashed_majority_continues_after_others_had_t
   EXPECT_EQ(result(seconds(1)), "without 1 2 3");
 }
 
+// A firewall that rejects connections makes nodes 1 and 2 look as if they had ended. The majority
+// behind it may itself wait 10 s before it gives up rows, and must still be the first to propose.
+TEST_F(RollCallTest, A_minority_waits_longer_than_the_majority_also_when_rows_would_be_lost) {
+  lose(1, Cause::closed), lose(2, Cause::closed), lose(3, Cause::silent);
+  EXPECT_EQ(result(), "undecided");
+  EXPECT_EQ(result(seconds(10)), "undecided");
+  EXPECT_EQ(result(seconds(2)), "undecided");
+  EXPECT_EQ(result(seconds(1)), "without 1 2 3");
+}
+
 TEST_F(RollCallTest, Without_a_store_nodes_that_ended_for_missing_the_leader_are_its_majority) {
   options_.membership_storage = MembershipStorage::leader;
   for (const uint32_t node : {1, 2, 3}) answer(node, {0}), lose(node, Cause::closed);
