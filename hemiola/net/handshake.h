@@ -84,6 +84,7 @@ class Handshake {
   Outcome on(const Block& block, bool taken);
 
   bool dialled() const { return dialled_; }
+  bool awaits_hello() const { return expected_ == Block::Step::hello; }
   // On an acceptor this is UINT32_MAX until the hello has arrived.
   NodeId peer() const { return peer_; }
   // A key for this connection that only these two nodes know. REQUIRES: done.

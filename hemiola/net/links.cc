@@ -41,9 +41,8 @@ struct Links::Connection {
   bool reading = false;
   bool failed = false;
   bool retry = false;
-  bool gone = false;        // the other end was closed before it was answered
-  bool has_spoken = false;  // some bytes have arrived
-  bool closed_without_hello = false;
+  bool gone = false;                  // the other end was closed before it was answered
+  bool closed_without_hello = false;  // by the other end, before it had sent a single byte
   bool wants_out = false;
   bool ending = false;
   // Set if the handshake failed in a way that retrying cannot fix.
@@ -226,10 +225,10 @@ void Links::read_handshake(Connection& connection, Instant now) {
     if (got < 0 && errno == EAGAIN) return;
     if (got < 0 && errno == EINTR) continue;
     if (got <= 0) {
-      connection.closed_without_hello = !connection.has_spoken;
+      connection.closed_without_hello =
+          connection.received_bytes == 0 && connection.handshake.awaits_hello();
       return fail(connection, "it closed the connection while authenticating", true);
     }
-    connection.has_spoken = true;
     connection.received_bytes += static_cast<size_t>(got);
     if (connection.received_bytes == sizeof(Block)) {
       connection.received_bytes = 0;
