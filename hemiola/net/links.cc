@@ -209,6 +209,7 @@ void Links::connected(Connection& connection) {
   connection.connect_error = error;
   if (error != 0) return fail(connection, system_text(error), true);
   connection.connecting = false;
+  peers_[connection.handshake.peer().value].refusals = 0;
   poller_.change(connection.fd.get(), connection.token, kArrivals);
   const Block first = connection.handshake.opening();
   if (::send(connection.fd.get(), &first, sizeof(first), MSG_NOSIGNAL) != sizeof(first)) {
