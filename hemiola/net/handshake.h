@@ -85,6 +85,7 @@ class Handshake {
 
   bool dialled() const { return dialled_; }
   bool awaits_hello() const { return expected_ == Block::Step::hello; }
+  bool peer_has_proved_secret() const { return expected_ == Block::Step::commit; }
   // On an acceptor this is UINT32_MAX until the hello has arrived.
   NodeId peer() const { return peer_; }
   // A key for this connection that only these two nodes know. REQUIRES: done.

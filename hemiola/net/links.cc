@@ -7,6 +7,7 @@
 #include <cerrno>
 
 #include "hemiola/core/check.h"
+#include "hemiola/net/eviction.h"
 
 namespace hemiola::net {
 namespace {
@@ -14,6 +15,8 @@ namespace {
 // A node that leaves sends this before it closes. See bury() for kGrace.
 constexpr Kind kGoodbye{0x0003};
 constexpr Duration kGrace = milliseconds(1000);
+// A flood of connections must leave the event loop time for its other sockets.
+constexpr int kAcceptsAtOnce = 32;
 constexpr size_t kReasonBytes = 500;
 // Twice the usual interval between heartbeats, and less than the time after which one is overdue.
 constexpr Duration kHeartbeatIsLate = milliseconds(500);
@@ -110,8 +113,8 @@ Links::Connection& Links::open(Fd fd, bool tcp, Handshake handshake, std::string
   return *place;
 }
 
-void Links::accept_all(Instant now) {
-  for (;;) {
+void Links::accept_waiting(Instant now) {
+  for (int i = 0; i < kAcceptsAtOnce; ++i) {
     SocketAddress from;
     Fd fd = listener_.accept(from);
     if (!fd) {
@@ -120,13 +123,36 @@ void Links::accept_all(Instant now) {
       sink_.log(Level::warning, "cannot accept a connection: " + system_text(errno));
       return want_tick(now + milliseconds(100));
     }
-    if (strangers_ >= options_.max_strangers) continue;  // closed; a peer will try again
+    if (!make_room_for_stranger(now)) continue;  // closed; a peer will try again
     ++strangers_;
     auto handshake = Handshake::accept(options_.identity, wants_tls(from), random_nonce());
     const bool tcp = from.storage.ss_family != AF_UNIX;
     Connection& connection = open(std::move(fd), tcp, handshake, from.text(), now);
     poller_.add(connection.fd.get(), connection.token, kArrivals);
   }
+  want_tick(now + milliseconds(1));  // for the rest, which the poller does not report again
+}
+
+bool Links::make_room_for_stranger(Instant now) {
+  const size_t unlinked_peers = std::ranges::count(peers_, nullptr, &Peer::connection) - 1;
+  while (strangers_ >= options_.max_strangers + unlinked_peers) {
+    if (settle(now)) continue;
+    std::vector<Connection*> evictable;
+    std::vector<EvictionCandidate> candidates;
+    for (const auto& [token, connection] : connections_) {
+      // A dialler that has proved the secret may already regard the link as up, and would take
+      // its closing for the end of this process. Before that, it just tries again.
+      const Handshake& handshake = connection->handshake;
+      if (handshake.dialled() || handshake.peer_has_proved_secret()) continue;
+      evictable.push_back(connection.get());
+      const Duration age = (now + milliseconds(options_.hello_ms)) - connection->deadline;
+      candidates.push_back({connection->where, age});
+    }
+    if (evictable.empty()) return false;
+    fail(*evictable[choose_eviction(candidates)], "too many connections are not authenticated",
+         true);
+  }
+  return true;
 }
 
 void Links::dial(const Outbox::Dial& request, Instant now) {
@@ -367,7 +393,7 @@ void Links::flush() {
 }
 
 void Links::ready(uint64_t token, uint32_t events, Instant now) {
-  if (token == kListener) return accept_all(now);
+  if (token == kListener) return accept_waiting(now);
   const auto found = connections_.find(token);
   if (found == connections_.end() || found->second->failed) return;
   Connection& connection = *found->second;
@@ -510,7 +536,7 @@ void Links::lost(PeerLost loss) {
 void Links::tick(Instant now) {
   next_tick_ = kNever;
   if (leaving_) return;
-  accept_all(now);
+  accept_waiting(now);
   for (auto& [token, connection] : connections_) {
     const NodeId node = connection->handshake.peer();
     if (connection->failed || (connection->link && peers_[node.value].up)) continue;

@@ -3,7 +3,9 @@
 // connection) to each peer.
 //
 // Until a connection has proved that it knows the job's secret, it costs only a file descriptor and
-// a few hundred bytes. At most `max_strangers` may try at once, for at most `hello_ms` each.
+// a few hundred bytes, for at most `hello_ms`. There is room for `max_strangers` of them plus one
+// for each peer that has no link, so peers that all dial at once do not displace each other. Beyond
+// that, a new connection evicts an older one (eviction.h).
 //
 // Thread safety: only the thread that is running the node's event loop (loop_lock.h) may use it.
 // The LinkSink, which receives what happens, is called only from ready(), read_on(), tick() and
@@ -102,7 +104,9 @@ class Links {
   static constexpr Instant kNever{INT64_MAX};
 
   Connection& open(Fd fd, bool tcp, Handshake handshake, std::string where, Instant now);
-  void accept_all(Instant now);
+  void accept_waiting(Instant now);
+  // Evicts strangers until there is room for another. Returns false if none may be evicted.
+  bool make_room_for_stranger(Instant now);
   void attempt(NodeId peer, Instant now);
   // A non-blocking connect() has ended. If it has succeeded, this begins the handshake.
   void connected(Connection& connection);

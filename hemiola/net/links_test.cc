@@ -275,8 +275,8 @@ TEST(Links, Silent_strangers_are_few_and_do_not_stay) {
   Lonely lonely(Over::unix_sockets, [](NodeOptions& o) { o.max_strangers = 8; });
   std::vector<FakePeer> strangers;
   for (int i = 0; i < 20; ++i) strangers.emplace_back(lonely.address);
-  EXPECT_TRUE(strangers.back().closed());   // at once: too many strangers
-  EXPECT_TRUE(strangers.front().closed());  // after hello_ms
+  EXPECT_TRUE(strangers.front().closed());  // at once: too many strangers
+  EXPECT_TRUE(strangers.back().closed());   // after hello_ms
   EXPECT_NE(lonely.diary.await("no answer within 300 ms"), "");
   FakePeer peer(lonely.address);
   EXPECT_TRUE(peer.introduce(node_1()));
@@ -382,8 +382,8 @@ TEST(Links, A_peer_that_never_reads_stops_the_workers_and_not_the_memory) {
 
 // One side of a connection, which the test drives with a clock of its own.
 struct SteppedLinks final : LinkSink {
-  SteppedLinks(uint32_t self, Listener listener)
-      : options{.identity = {NodeId{self}, 2, "toy", "shared"}},
+  SteppedLinks(uint32_t self, Listener listener, uint32_t nodes = 2)
+      : options{.identity = {NodeId{self}, nodes, "toy", "shared"}},
         links(options, std::move(listener), poller, *this) {}
 
   void step(Instant now) {
@@ -428,6 +428,86 @@ TEST(Links, Two_nodes_that_dial_each_other_keep_one_connection_and_log_nothing) 
       EXPECT_EQ(node.lines, std::vector<std::string>()) << seed;
     }
   }
+}
+
+// Node 0 dials node 1, to which strangers connect too. Unix sockets deliver at once and the test
+// sets the clock, so the order of events is fixed.
+class LinksWithStrangers : public testing::Test {
+ protected:
+  void add_strangers(size_t count) {
+    for (size_t i = 0; i < count; ++i) {
+      strangers_.emplace_back(address_);
+      acceptor_.step(now_);
+    }
+  }
+  void step_both(int steps) {
+    for (int i = 0; i < steps; ++i) dialler_.step(now_), acceptor_.step(now_);
+  }
+  void dial() { dialler_.links.dial({NodeId{1}, address_, /*has_listened=*/true}, now_); }
+  void expect_link_without_loss() {
+    EXPECT_TRUE(dialler_.is_up && acceptor_.is_up);
+    EXPECT_TRUE(dialler_.losses.empty() && acceptor_.losses.empty());
+  }
+
+  Listener listener_ = Listener::open(toy_address(Over::unix_sockets, "crowded"));
+  const std::string address_ = listener_.address();
+  SteppedLinks dialler_{0, Listener::none()}, acceptor_{1, std::move(listener_)};
+  std::vector<FakePeer> strangers_;
+  Instant now_;
+};
+
+TEST_F(LinksWithStrangers, Idle_connections_do_not_keep_a_peer_out) {
+  add_strangers(100);
+  EXPECT_EQ(acceptor_.links.connections(), acceptor_.options.max_strangers + 1);
+  dial();
+  step_both(10);
+  expect_link_without_loss();
+}
+
+TEST_F(LinksWithStrangers, An_evicted_peer_tries_again_and_reports_no_loss) {
+  dial();
+  step_both(1);
+  add_strangers(100);
+  step_both(10);
+  ASSERT_EQ(dialler_.links.connections(), 0u);
+  now_ = now_ + milliseconds(200);
+  step_both(10);
+  expect_link_without_loss();
+}
+
+TEST_F(LinksWithStrangers, A_peer_that_has_proved_the_secret_is_not_evicted) {
+  dial();
+  step_both(2);  // the hellos and the proofs; the commit is still to come
+  ASSERT_FALSE(acceptor_.is_up);
+  add_strangers(100);
+  step_both(10);
+  expect_link_without_loss();
+}
+
+TEST(Links, All_peers_of_a_large_job_can_authenticate_at_once) {
+  constexpr uint32_t kNodes = 256;
+  Listener listener = Listener::open(toy_address(Over::unix_sockets, "all"));
+  const std::string address = listener.address();
+  SteppedLinks node(0, std::move(listener), kNodes);
+  std::vector<FakePeer> peers;
+  for (uint32_t n = 1; n < kNodes; ++n) {
+    peers.emplace_back(address);
+    if (n % 100 == 0) node.step({});  // older kernels queue at most 128 connections
+  }
+  for (int i = 0; i < 10; ++i) node.step({});
+  ASSERT_EQ(node.links.connections(), peers.size());
+  for (uint32_t n = 1; n < kNodes; ++n) {
+    const Identity identity{NodeId{n}, kNodes, "toy", "shared"};
+    auto handshake = Handshake::dial(identity, NodeId{0}, false, random_nonce());
+    Handshake::Outcome outcome{.reply = handshake.opening()};
+    while (outcome.reply) {
+      ASSERT_TRUE(peers[n - 1].send(&*outcome.reply, sizeof(Block)));
+      node.step({});
+      outcome = handshake.on(peers[n - 1].read_block().value(), false);
+    }
+    EXPECT_TRUE(outcome.done) << n;
+  }
+  EXPECT_EQ(node.lines, std::vector<std::string>());
 }
 
 TEST(Links, A_refusal_shows_that_a_peer_has_ended_only_if_it_has_listened_before) {

@@ -49,7 +49,7 @@ struct NodeOptions {
   int silence_ms = 15'000;    // after this time, a machine that does not respond counts as lost
   int spin_us = 20;           // how long a waiting worker polls before it sleeps
   int flush_ms = 2'000;       // at the end: to send what is queued, and for peers to close
-  size_t max_strangers = 64;  // limit on connections that are not authenticated yet
+  size_t max_strangers = 64;  // limits unauthenticated connections; see links.h
   uint16_t wire_version = kWireVersion;  // of the protocol; only tests change it
 
   // Called by the thread that runs the loop, so it must not block. Empty: no log.

@@ -1,0 +1,29 @@
+// Chooses which unauthenticated connection ("stranger") to close when a node has too many.
+//
+// If the newest were refused, anybody could keep a node's peers out by holding idle connections.
+// So the node closes the one that is least likely to be a peer:
+//
+//  1. The oldest, if it has had more time than a handshake normally takes. Connections that are
+//     merely held open therefore give way, from however many hosts they come.
+//  2. Otherwise the oldest from the host that has the most, so that a flood displaces itself.
+//
+// It does not matter whether a stranger has sent a hello, because that needs no secret.
+#pragma once
+
+#include <cstddef>
+#include <span>
+#include <string_view>
+
+#include "hemiola/core/types.h"
+
+namespace hemiola::net {
+
+struct EvictionCandidate {
+  std::string_view address;  // of the other end, as SocketAddress::text() writes it
+  Duration age;
+};
+
+// Returns an index into `oldest_first`, which must not be empty.
+size_t choose_eviction(std::span<const EvictionCandidate> oldest_first);
+
+}  // namespace hemiola::net
