@@ -39,7 +39,7 @@ void declare(Settings& s, DataOptions& o) {
          {"text", From::text},
          {"bow", From::bow},
          {"images", From::images}},
-        "what the data are; else what model.kind learns from");
+        "the kind of data, by default the one that model.kind trains on");
   s.add("data.train", o.train,
         "file to train on, plain or compressed (.gz, .zst, .bz2); or several, separated by commas, "
         "a "
@@ -53,7 +53,8 @@ void declare(Settings& s, DataOptions& o) {
         "held-out file to evaluate on; without it a share of the training data is")
       .only("data.kind=ratings|libsvm|table|triples|bow|images")
       .path(true);
-  s.add("data.source", o.source, "where to get the files; told when one is missing")
+  s.add("data.source", o.source,
+        "where to download the data; shown in the error message if a file is missing")
       .only("data.kind=ratings|libsvm|table|triples|text|bow|images");
   s.add("data.hold_out", o.hold_out,
         "without data.test: share of the training data that is held out at random to evaluate on")

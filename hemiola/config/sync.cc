@@ -157,11 +157,12 @@ void declare(Settings& s, SyncOptions& o) {
         "how workers synchronise. Rows in tables: shared (one node), bsp, bsp strict, ssp(S), "
         "essp(S), async. Averaged replicas: merge, allreduce, local(H), outer(H), diloco, "
         "groups(M, S), gossip, pushsum, consensus, backup_workers. Partitions that move between "
-        "nodes: rotate");
+        "nodes: rotate. Exact steps, the default for PyTorch, need no scheme");
   s.add("sync.strict", o.strict, "deterministic mode: two runs give the same result bit by bit")
       .only("sync.scheme=bsp|allreduce|local|outer");
   s.add("sync.updates", o.updates, {{"exact", Updates::exact}, {"lockfree", Updates::lockfree}},
-        "lockfree: threads of a node may overwrite each other's updates")
+        "whether every update is kept, or threads of a node may overwrite each other's as in "
+        "Hogwild")
       .only(tables);
   s.add("sync.tables", o.tables, parse_staleness,
         "overrides the scheme for single tables: { items = \"ssp(2)\" }")
