@@ -15,7 +15,7 @@ namespace hemiola {
 
 // Increase this whenever the layout or the meaning of anything that is sent between nodes changes.
 // Nodes with different versions refuse each other and name both versions.
-inline constexpr uint16_t kWireVersion = 24;
+inline constexpr uint16_t kWireVersion = 25;
 // What a link adds to the body of each message (net/framing.h).
 inline constexpr size_t kFrameHeaderBytes = 44;
 
@@ -103,7 +103,9 @@ enum class Kind : uint16_t {
   assignment = 0x0510,
   claim = 0x0511,
   claim_answer = 0x0512,
-  micro_batch_added = 0x0513,
+  micro_batches_added = 0x0513,
+  revoke_lease = 0x0514,
+  lease_returned = 0x0515,
   begin_sum = 0x0520,
   partial_sum = 0x0521,
   summed_chunk = 0x0522,

@@ -65,7 +65,8 @@ struct GiveState : StepCall {
 struct NextMicroBatch : StepCall {
   NextMicroBatch() : StepCall(Op::next) {}
   uint64_t step = 0;
-  std::optional<Assignment> assignment;  // out; nothing if the step is committed
+  // Out: a single micro-batch, or nothing if the step is committed.
+  std::optional<Assignment> assignment;
 };
 
 // Asks whether to add a micro-batch that the program has computed to this node's sum; another node

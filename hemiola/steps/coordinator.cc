@@ -12,7 +12,7 @@ Coordinator::Coordinator(const Options& options, std::vector<NodeId> names, Clus
       nodes_(static_cast<uint32_t>(names.size())),
       cluster_(std::move(cluster)),
       meeting_(std::move(names)),
-      scheduler_(nodes_) {
+      scheduler_(nodes_, options.tuning.time_between_assignments) {
   cluster_.defer_departures(true);
 }
 
@@ -36,8 +36,13 @@ void Coordinator::on_message(const Envelope& message, Instant now, Outbox& out) 
     case Kind::claim:
       on_claim(message.from, decode<Claim>(message.body), now, out);
       break;
-    case Kind::micro_batch_added:
-      add_report(decode<MicroBatchReport>(message.body));
+    case Kind::lease_returned:
+      scheduler_.on_lease_returned(message.from, decode<LeaseReturned>(message.body).count, now);
+      break;
+    case Kind::micro_batches_added:
+      for (MicroBatchReport& report : decode<MicroBatchesAdded>(message.body).reports) {
+        add_report(std::move(report));
+      }
       break;
     case Kind::has_result: {
       const uint32_t needed = options_.tuning.sabotage == Sabotage::commits_early ? 1 : nodes_;
@@ -150,6 +155,7 @@ void Coordinator::advance(Instant now, Outbox& out) {
   for (const auto& [node, assignment] : decisions.assignments) {
     out.send(node, Kind::assignment, encode(assignment));
   }
+  for (const NodeId node : decisions.revocations) out.send(node, Kind::revoke_lease, {});
   if (decisions.ask_again && (!timer_ || *decisions.ask_again < *timer_)) {
     timer_ = decisions.ask_again;
     out.wake_at(StateMachineId::steps, *timer_, 0);

@@ -22,20 +22,27 @@ MicroBatchReport MicroBatchReport::read(Reader& in) {
           in.get_all<Exponent>()};
 }
 
+void MicroBatchesAdded::write(Writer& out) const {
+  out.put(static_cast<uint32_t>(reports.size()));
+  for (const MicroBatchReport& report : reports) report.write(out);
+}
+MicroBatchesAdded MicroBatchesAdded::read(Reader& in) {
+  MicroBatchesAdded added;
+  for (auto left = in.get<uint32_t>(); left > 0 && in.ok(); --left) {
+    added.reports.push_back(MicroBatchReport::read(in));
+  }
+  return added;
+}
+
 void StepStatus::write(Writer& out) const {
   out.put(has_model);
   open.write(out);
-  out.put(static_cast<uint32_t>(added.size()));
-  for (const MicroBatchReport& report : added) report.write(out);
+  MicroBatchesAdded{added}.write(out);
   out.put(planning);
 }
 StepStatus StepStatus::read(Reader& in) {
-  StepStatus status{in.get<bool>(), OpenStep::read(in), {}, {}};
-  for (auto left = in.get<uint32_t>(); left > 0 && in.ok(); --left) {
-    status.added.push_back(MicroBatchReport::read(in));
-  }
-  status.planning = in.get<LocalPlanning>();
-  return status;
+  return {in.get<bool>(), OpenStep::read(in), MicroBatchesAdded::read(in).reports,
+          in.get<LocalPlanning>()};
 }
 
 void Arrival::write(Writer& out) const {
@@ -56,10 +63,15 @@ SendState SendState::read(Reader& in) { return {in.get_all<NodeId>()}; }
 void StepsFailed::write(Writer& out) const { out.put_text(why).put(model_is_lost); }
 StepsFailed StepsFailed::read(Reader& in) { return {in.get_text(), in.get<bool>()}; }
 
-void Assignment::write(Writer& out) const { out.put(index).put_all<UpcomingMicroBatch>(upcoming); }
-Assignment Assignment::read(Reader& in) {
-  return {in.get<uint32_t>(), in.get_all<UpcomingMicroBatch>()};
+void Assignment::write(Writer& out) const {
+  out.put(index).put_all<UpcomingMicroBatch>(upcoming).put_all<uint32_t>(leased);
 }
+Assignment Assignment::read(Reader& in) {
+  return {in.get<uint32_t>(), in.get_all<UpcomingMicroBatch>(), in.get_all<uint32_t>()};
+}
+
+void LeaseReturned::write(Writer& out) const { out.put(count); }
+LeaseReturned LeaseReturned::read(Reader& in) { return {in.get<uint32_t>()}; }
 
 void Claim::write(Writer& out) const { out.put(step).put(index).put(accepted); }
 Claim Claim::read(Reader& in) { return {in.get<uint64_t>(), in.get<uint32_t>(), in.get<bool>()}; }

@@ -34,7 +34,7 @@ struct OpenStep {
   static OpenStep read(Reader& in);
 };
 
-// Kind::micro_batch_added, node -> leader: the node has added a micro-batch to its sum.
+// Describes a micro-batch that a node has added to its sum.
 // `largest` has, for each tensor, the exponent of its largest value.
 struct MicroBatchReport {
   uint32_t index = 0;
@@ -46,6 +46,14 @@ struct MicroBatchReport {
 
   void write(Writer& out) const;
   static MicroBatchReport read(Reader& in);
+};
+
+// Kind::micro_batches_added, node -> leader.
+struct MicroBatchesAdded {
+  std::vector<MicroBatchReport> reports;
+
+  void write(Writer& out) const;
+  static MicroBatchesAdded read(Reader& in);
 };
 
 // How far local steps have been planned (local_planner.h).
@@ -100,14 +108,26 @@ struct StepsFailed {
   static StepsFailed read(Reader& in);
 };
 
-// Kind::assignment, leader -> node: compute this micro-batch of the open step.
+// Kind::assignment, leader -> node: compute the micro-batches `leased` of the open step, and then
+// `index`. Only the last one needs a Claim.
 struct Assignment {
   uint32_t index = 0;
   // Those that are planned for this node later, so that it can prefetch their data.
   std::vector<UpcomingMicroBatch> upcoming;
+  std::vector<uint32_t> leased = {};
 
   void write(Writer& out) const;
   static Assignment read(Reader& in);
+};
+
+// Kind::lease_returned, node -> leader, answers Kind::revoke_lease, which has no body. The node
+// gives up the last `count` micro-batches of its Assignment. It keeps the one before them, which it
+// may have begun, and will claim it. A node that has already sent its Claim does not answer.
+struct LeaseReturned {
+  uint32_t count = 0;
+
+  void write(Writer& out) const;
+  static LeaseReturned read(Reader& in);
 };
 
 // Kind::claim, node -> leader: the node has computed a micro-batch, and asks whether to add it to
@@ -168,9 +188,9 @@ struct LocalStepPlan {
   static LocalStepPlan read(Reader& in);
 };
 
-// Three messages have no body. Kind::proceed, leader -> node, lets a program continue after its
-// Arrival. Kind::has_result and Kind::state_received, node -> leader, confirm that the node has the
-// step's result, or the state that another node has sent it.
+// Three more messages have no body. Kind::proceed, leader -> node, lets a program continue after
+// its Arrival. Kind::has_result and Kind::state_received, node -> leader, confirm that the node has
+// the step's result, or the state that another node has sent it.
 
 // Throws Error unless `is_valid`.
 void require_well_formed(bool is_valid);

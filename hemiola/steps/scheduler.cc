@@ -4,6 +4,8 @@
 #include <cmath>
 #include <map>
 
+#include "hemiola/steps/lease.h"
+
 namespace hemiola::steps {
 namespace {
 
@@ -16,11 +18,11 @@ constexpr double kLongestMeasurement = 3;
 // A node that was too slow for a whole step is not measured, so its estimate shrinks by this factor
 // until it gets another chance.
 constexpr double kDecayWhileUnmeasured = 0.8;
-constexpr size_t kUpcoming = 8;
 
 }  // namespace
 
-MicroBatchScheduler::MicroBatchScheduler(uint32_t nodes) : nodes_(nodes) {}
+MicroBatchScheduler::MicroBatchScheduler(uint32_t nodes, Duration time_between_assignments)
+    : seconds_per_assignment_(nodes * time_between_assignments.seconds()), nodes_(nodes) {}
 
 void MicroBatchScheduler::open(uint64_t step, std::vector<bool> accepted) {
   const auto count = static_cast<uint32_t>(accepted.size());
@@ -52,9 +54,10 @@ void MicroBatchScheduler::plan_next_step(uint32_t count) {
   }
 }
 
-void MicroBatchScheduler::set_idle(NodeId node) {
-  nodes_[node.value].is_idle = true;
-  nodes_[node.value].task.reset();
+void MicroBatchScheduler::set_idle(NodeId id) {
+  Node& node = nodes_[id.value];
+  node.is_idle = true;
+  if (std::exchange(node.task, std::nullopt)) node.may_have_old_task = true;
 }
 
 void MicroBatchScheduler::measure(Node& node, double seconds) {
@@ -69,9 +72,11 @@ bool MicroBatchScheduler::claim(NodeId claimant, uint64_t step, uint32_t index, 
   Node& node = nodes_[claimant.value];
   // A node may also bring a micro-batch that it was given before the membership changed.
   if (node.task && node.task->step == step && node.task->index == index) {
-    measure(node, (now - node.task->since).seconds());
-    node.task.reset();
+    const Task task = *std::exchange(node.task, std::nullopt);
+    measure(node, (now - task.since).seconds() / task.micro_batches());
     node.is_idle = step == step_;
+    node.may_have_old_task = false;
+    if (!task.leased.empty()) return true;
   } else if (step == step_) {
     for (Node& other : nodes_) unassigned_ -= static_cast<uint32_t>(std::erase(other.share, index));
   }
@@ -80,26 +85,48 @@ bool MicroBatchScheduler::claim(NodeId claimant, uint64_t step, uint32_t index, 
   return true;
 }
 
+void MicroBatchScheduler::on_lease_returned(NodeId id, uint32_t count, Instant now) {
+  Node& node = nodes_[id.value];
+  require_well_formed(node.task && node.task->is_revoked && count <= node.task->leased.size());
+  Task& task = *node.task;
+  for (accepted_[task.index] = false; count > 0; --count) {
+    node.share.push_front(std::exchange(task.index, task.leased.back()));
+    ++unassigned_;
+    task.leased.pop_back();
+    accepted_[task.index] = false;
+  }
+  // When the node began the remaining micro-batch is not known. On average it is half way through.
+  const auto finished = static_cast<double>(task.leased.size());
+  const Duration for_finished = seconds((now - task.since).seconds() * finished / (finished + 0.5));
+  task = {task.step, task.index, task.since + for_finished};
+}
+
 MicroBatchScheduler::Decisions MicroBatchScheduler::assign(Instant now) {
   Decisions decisions;
   for (Node& node : nodes_) {
     if (!node.is_idle || unassigned_ == 0) continue;
     if (const auto until = others_are_sooner(node, now)) {
-      decisions.ask_again = std::min(*until, decisions.ask_again.value_or(*until));
+      decisions.ask_again_by(*until);
     } else {
-      give(node, take_unassigned(node), now, decisions);
+      std::vector<uint32_t> leased = take_lease(node);
+      give(node, std::move(leased), take_unassigned(node), now, decisions);
     }
   }
   while (unassigned_ == 0 && duplicate_one(now, decisions)) {
   }
+  if (unassigned_ == 0) revoke_leases(now, decisions);
   return decisions;
+}
+
+Instant MicroBatchScheduler::due(const Node& node) const {
+  return node.task->since + seconds(node.task->micro_batches() * seconds_of(node));
 }
 
 // A node that is overdue is expected to need as long again as it is overdue.
 Duration MicroBatchScheduler::time_left(const Node& node, Instant now) const {
   if (!node.task) return {};
-  const Instant due = node.task->since + seconds(seconds_of(node));
-  return std::max(due - now, now - due);
+  const Instant end = due(node);
+  return std::max(end - now, now - end);
 }
 
 std::optional<Instant> MicroBatchScheduler::others_are_sooner(const Node& node, Instant now) const {
@@ -131,11 +158,54 @@ uint32_t MicroBatchScheduler::take_unassigned(Node& node) {
   return index;
 }
 
-bool MicroBatchScheduler::duplicate_one(Instant now, Decisions& decisions) {
+std::vector<uint32_t> MicroBatchScheduler::take_lease(Node& node) {
+  if (node.may_have_old_task) return {};
+  std::vector<uint32_t> leased;
+  // Each round adds one micro-batch to those leased and the last one, which is not.
+  while (node.share.size() > 1 &&
+         static_cast<double>(leased.size() + 2) * node.seconds <= seconds_per_assignment_) {
+    leased.push_back(take_unassigned(node));
+  }
+  return leased;
+}
+
+MicroBatchScheduler::Node* MicroBatchScheduler::fastest_idle_node() {
   Node* fastest = nullptr;
   for (Node& node : nodes_) {
     if (node.is_idle && (!fastest || seconds_of(node) < seconds_of(*fastest))) fastest = &node;
   }
+  return fastest;
+}
+
+// A lease is revoked if an idle node would clearly finish one of its micro-batches sooner. Each
+// idle node justifies one revocation at a time, and the latest leases go first.
+void MicroBatchScheduler::revoke_leases(Instant now, Decisions& decisions) {
+  const Node* const fastest = fastest_idle_node();
+  if (!fastest) return;
+  const Duration needed = seconds(kClearlyFaster * seconds_of(*fastest));
+  auto helpers = std::ranges::count_if(nodes_, &Node::is_idle);
+  std::vector<Node*> late;
+  for (Node& node : nodes_) {
+    if (!node.task || node.task->leased.empty()) continue;
+    if (node.task->is_revoked) {
+      --helpers;
+    } else if (time_left(node, now) > needed) {
+      late.push_back(&node);
+    } else {
+      decisions.ask_again_by(due(node) + needed + nanoseconds(1));
+    }
+  }
+  for (; helpers > 0 && !late.empty(); --helpers) {
+    Node* const latest =
+        std::ranges::max(late, {}, [&](Node* node) { return time_left(*node, now); });
+    latest->task->is_revoked = true;
+    decisions.revocations.push_back(id_of(*latest));
+    std::erase(late, latest);
+  }
+}
+
+bool MicroBatchScheduler::duplicate_one(Instant now, Decisions& decisions) {
+  Node* const fastest = fastest_idle_node();
   if (!fastest || typical_ == 0) return false;
   const Duration needed = seconds(kClearlyFaster * seconds_of(*fastest));
 
@@ -146,25 +216,28 @@ bool MicroBatchScheduler::duplicate_one(Instant now, Decisions& decisions) {
   std::map<uint32_t, Outlook> outlooks;  // by micro-batch, for the best of the nodes that have it
   for (const Node& node : nodes_) {
     if (!node.task || node.task->step != step_ || accepted_[node.task->index]) continue;
-    const Instant due = node.task->since + seconds(seconds_of(node));
-    const Outlook own{time_left(node, now), due + needed + nanoseconds(1)};
+    const Outlook own{time_left(node, now), due(node) + needed + nanoseconds(1)};
     Outlook& best = outlooks.try_emplace(node.task->index, own).first->second;
     best = {std::min(best.left, own.left), std::max(best.late_at, own.late_at)};
   }
   if (outlooks.empty()) return false;
   const auto latest = std::ranges::max_element(outlooks, {}, [](auto& o) { return o.second.left; });
-  if (latest->second.left > needed) return give(*fastest, latest->first, now, decisions), true;
+  if (latest->second.left > needed) return give(*fastest, {}, latest->first, now, decisions), true;
   const auto next =
       std::ranges::min_element(outlooks, {}, [](auto& o) { return o.second.late_at; });
   decisions.ask_again = next->second.late_at;
   return false;
 }
 
-void MicroBatchScheduler::give(Node& node, uint32_t index, Instant now, Decisions& decisions) {
+void MicroBatchScheduler::give(Node& node, std::vector<uint32_t> leased, uint32_t index,
+                               Instant now, Decisions& decisions) {
   node.is_idle = false;
   node.has_had_work = true;
-  node.task = {step_, index, now};
-  Assignment assignment{index, {}};
+  node.task = {step_, index, now, leased};
+  for (const uint32_t leased_index : leased) accepted_[leased_index] = true;
+  // The last micro-batch is kept from other nodes too, so that no step ends during a lease.
+  if (!leased.empty()) accepted_[index] = true;
+  Assignment assignment{index, {}, std::move(leased)};
   auto& upcoming = assignment.upcoming;
   for (size_t i = 0; i < node.share.size() && upcoming.size() < kUpcoming; ++i) {
     upcoming.push_back({0, node.share[i]});
@@ -172,8 +245,7 @@ void MicroBatchScheduler::give(Node& node, uint32_t index, Instant now, Decision
   for (auto [next, end] = node.next_share; next < end && upcoming.size() < kUpcoming; ++next) {
     upcoming.push_back({1, next});
   }
-  const NodeId id{static_cast<uint32_t>(&node - nodes_.data())};
-  decisions.assignments.emplace_back(id, std::move(assignment));
+  decisions.assignments.emplace_back(id_of(node), std::move(assignment));
 }
 
 }  // namespace hemiola::steps

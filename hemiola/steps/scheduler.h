@@ -11,8 +11,13 @@
 // When nothing is left to assign, an idle node duplicates a micro-batch that another node is
 // computing, if it would clearly finish first. Only the result of the first node to finish (to
 // *claim* the micro-batch) is added to the gradient.
+//
+// If micro-batches are so short or nodes so many that their claims would overload the scheduler, a
+// node gets several of its share at once, as a *lease* (lease.h). Leased micro-batches cannot be
+// duplicated, so when an idle node could help with them, the lease is revoked first.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <optional>
@@ -25,35 +30,49 @@ namespace hemiola::steps {
 
 class MicroBatchScheduler {
  public:
-  explicit MicroBatchScheduler(uint32_t nodes);
+  // Leases are so long that the scheduler makes about one assignment in `time_between_assignments`.
+  // With zero there are no leases.
+  explicit MicroBatchScheduler(uint32_t nodes, Duration time_between_assignments = {});
 
-  // Begins a step, or begins it again after a failure or an overflow of its sum. `accepted` says
-  // for each micro-batch whether a node has it in its sum already.
+  // Begins a step, or begins it again after a failure or an overflow of its fixed-point sum.
+  // `accepted` says for each micro-batch whether a node has it in its sum already.
   void open(uint64_t step, std::vector<bool> accepted);
   // The node's training loop has reached the open (current) step, and is not computing anything.
   void set_idle(NodeId node);
   // The node has computed a micro-batch. Returns whether it is the first one to have done so in the
   // open step.
   bool claim(NodeId node, uint64_t step, uint32_t index, Instant now);
+  // The node has answered a revocation, and gives up the last `count` of its micro-batches.
+  void on_lease_returned(NodeId node, uint32_t count, Instant now);
 
   // Finds work for idle nodes.
   struct Decisions {
     std::vector<std::pair<NodeId, Assignment>> assignments;
+    std::vector<NodeId> revocations;  // of these nodes' leases
     // When to call assign() again if nothing else happens, because a micro-batch will then be late.
     std::optional<Instant> ask_again;
+
+    void ask_again_by(Instant when) { ask_again = std::min(when, ask_again.value_or(when)); }
   };
   Decisions assign(Instant now);
 
  private:
-  // The micro-batch that a node is computing.
+  // What a node is computing: the micro-batches `leased`, and then `index`.
   struct Task {
     uint64_t step = 0;
     uint32_t index = 0;
     Instant since;
+    std::vector<uint32_t> leased;
+    bool is_revoked = false;  // and the node has not answered yet
+
+    double micro_batches() const { return static_cast<double>(leased.size() + 1); }
   };
   struct Node {
     bool is_idle = false;
     bool has_had_work = false;  // in the open step
+    // It may still be computing a micro-batch from before the step began again. It would mistake
+    // that one for the first micro-batch of a lease, so it gets no lease.
+    bool may_have_old_task = true;
     std::optional<Task> task;
     std::deque<uint32_t> share;  // of the open step: planned for this node, and not assigned yet
     std::pair<uint32_t, uint32_t> next_share;  // of the next step: the first index and the end
@@ -64,16 +83,27 @@ class MicroBatchScheduler {
   void plan_next_step(uint32_t count);
   // Updates the node's estimate with the time that one micro-batch took.
   void measure(Node& node, double seconds);
+  Instant due(const Node& node) const;  // REQUIRES: it has a task
   Duration time_left(const Node& node, Instant now) const;
   // If faster nodes would finish all unassigned micro-batches before this node finishes one,
   // returns when to check that again.
   std::optional<Instant> others_are_sooner(const Node& node, Instant now) const;
-  uint32_t take_unassigned(Node& node);  // REQUIRES: unassigned_ > 0
+  uint32_t take_unassigned(Node& node);          // REQUIRES: unassigned_ > 0
+  std::vector<uint32_t> take_lease(Node& node);  // may be empty; leaves at least one in its share
+  Node* fastest_idle_node();
   bool duplicate_one(Instant now, Decisions& decisions);
-  void give(Node& node, uint32_t index, Instant now, Decisions& decisions);
+  void revoke_leases(Instant now, Decisions& decisions);
+  void give(Node& node, std::vector<uint32_t> leased, uint32_t index, Instant now,
+            Decisions& decisions);
+  NodeId id_of(const Node& node) const {
+    return NodeId{static_cast<uint32_t>(&node - nodes_.data())};
+  }
 
+  const double seconds_per_assignment_;
   std::vector<Node> nodes_;
   uint64_t step_ = 0;
+  // By micro-batch: it has been claimed, or belongs to a task with a lease. Other claims are
+  // refused.
   std::vector<bool> accepted_;
   uint32_t unassigned_ = 0;  // in all shares
   double typical_ = 0;       // the latest estimate of any node, for those that have none

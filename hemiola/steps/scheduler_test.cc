@@ -68,5 +68,45 @@ TEST(MicroBatchScheduler,
   EXPECT_FALSE(scheduler.assign(at_ms(60)).assignments.empty());
 }
 
+// Both nodes have computed one of ten micro-batches in 10 ms, and got the rest of their shares at
+// once. The first has finished these.
+class TwoLeases : public testing::Test {
+ protected:
+  TwoLeases() {
+    scheduler_.open(0, std::vector<bool>(10));
+    scheduler_.set_idle(kFirst);
+    scheduler_.set_idle(kSecond);
+    scheduler_.assign(at_ms(0));
+    scheduler_.claim(kFirst, 0, 0, at_ms(10));
+    scheduler_.claim(kSecond, 0, 5, at_ms(10));
+    EXPECT_EQ(scheduler_.assign(at_ms(10)).assignments.at(1).second.leased,
+              (std::vector<uint32_t>{6, 7, 8}));
+    EXPECT_TRUE(scheduler_.claim(kFirst, 0, 4, at_ms(50)));
+  }
+
+  MicroBatchScheduler scheduler_{2, seconds(1)};
+};
+
+TEST_F(TwoLeases, Only_the_holder_may_add_their_micro_batches) {
+  EXPECT_FALSE(scheduler_.claim(kFirst, 0, 7, at_ms(50)));
+  EXPECT_FALSE(scheduler_.claim(kFirst, 0, 9, at_ms(50)));
+  EXPECT_TRUE(scheduler_.claim(kSecond, 0, 9, at_ms(50)));
+}
+
+TEST_F(TwoLeases, An_idle_node_takes_over_all_that_a_stalled_one_has_not_added) {
+  const auto waiting = scheduler_.assign(at_ms(50));
+  EXPECT_TRUE(waiting.revocations.empty());
+  Instant now = waiting.ask_again.value();
+  EXPECT_EQ(scheduler_.assign(now).revocations, std::vector{kSecond});
+  EXPECT_TRUE(scheduler_.assign(now).revocations.empty());
+  scheduler_.on_lease_returned(kSecond, 2, now);
+  for (const uint32_t index : {9, 8, 7}) {
+    EXPECT_EQ(scheduler_.assign(now).assignments.at(0).second.index, index);
+    now = now + milliseconds(10);
+    EXPECT_TRUE(scheduler_.claim(kFirst, 0, index, now));
+  }
+  EXPECT_FALSE(scheduler_.claim(kSecond, 0, 7, now));
+}
+
 }  // namespace
 }  // namespace hemiola::steps

@@ -60,8 +60,9 @@ void StepStateMachine::on_message(const Envelope& message, Instant now, Outbox& 
       failure_ = decode<StepsFailed>(message.body);
       return;
     case Kind::assignment:
-      assignment_ = decode<Assignment>(message.body);
-      return;
+      return on_assignment(decode<Assignment>(message.body));
+    case Kind::revoke_lease:
+      return on_lease_revoked(out);
     case Kind::claim_answer:
       claim_answer_ = decode<Claim>(message.body);
       // The program has brought from an earlier generation the very micro-batch that it was given.
@@ -111,6 +112,24 @@ void StepStateMachine::on_begin_sum(StepOutcome outcome, Outbox& out) {
   sum_.begin(outcome_of_sum_, steps_.open.ranges, !steps_.added.empty(), out);
 }
 
+void StepStateMachine::on_assignment(Assignment assignment) {
+  lease_ = Lease(std::move(assignment));
+  assignment_ = lease_.current();
+}
+
+void StepStateMachine::on_lease_revoked(Outbox& out) {
+  if (!lease_.is_active()) return;
+  send_reports(out);
+  const bool keeps = steps_.options.tuning.sabotage == Sabotage::keeps_revoked_lease;
+  const uint32_t count = keeps ? Lease(lease_).give_up() : lease_.give_up();
+  out.send(kLeader, Kind::lease_returned, encode(LeaseReturned{count}));
+}
+
+void StepStateMachine::send_reports(Outbox& out) {
+  if (unreported_.reports.empty()) return;
+  out.send(kLeader, Kind::micro_batches_added, encode(std::exchange(unreported_, {})));
+}
+
 void StepStateMachine::on_plan(const LocalStepPlan& plan) {
   const auto& [first, end, total] = plan.share;
   require_well_formed(plan.planning.planned_steps > 0 && first <= end && end <= total && total > 0);
@@ -148,8 +167,8 @@ bool StepStateMachine::serve(StepCall& call, Outbox& out) {
     case Op::take_share:
       return serve_share(static_cast<TakeShare&>(call), out);
     case Op::report:
-      out.send(kLeader, Kind::micro_batch_added,
-               encode(static_cast<ReportMicroBatch&>(call).report));
+      unreported_.reports.push_back(static_cast<ReportMicroBatch&>(call).report);
+      if (!lease_.covers_current()) send_reports(out);
       return true;
   }
   return true;
@@ -185,6 +204,11 @@ bool StepStateMachine::serve_state(GiveState& call, Outbox& out) {
 }
 
 bool StepStateMachine::serve_claim(ClaimMicroBatch& call, Outbox& out) {
+  if (!has_claimed_ && lease_.finish_current()) {
+    call.claim.accepted = true;
+    assignment_ = lease_.current();
+    return true;
+  }
   if (!std::exchange(has_claimed_, true)) out.send(kLeader, Kind::claim, encode(call.claim));
   if (!claim_answer_) return false;
   call.claim = *std::exchange(claim_answer_, std::nullopt);

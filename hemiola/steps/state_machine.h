@@ -5,10 +5,10 @@
 // count one twice. A step therefore goes as follows:
 //
 //   1. Each node's *program*, which is the user's training loop, arrives at the step (meeting.h),
-//      and the leader, the node that coordinates the job, assigns it micro-batches one at a time
-//      (scheduler.h).
+//      and the leader, the node that coordinates the job, assigns it micro-batches (scheduler.h).
 //   2. A micro-batch may be computed on two nodes, but a sum cannot be taken apart. So a node asks
 //      the leader for permission (*claims* it) before it adds it to its own sum (accumulator.h).
+//      In a large job, the leader gives that permission for several in advance (lease.h).
 //   3. When all micro-batches are added, the leader checks that the values fit their fixed-point
 //      ranges (fixed_point.h). The nodes then add up their sums (chunked_sum.h).
 //   4. Each node tells the leader that it has the whole result. When all have, the leader opens the
@@ -37,6 +37,7 @@
 #include "hemiola/steps/calls.h"
 #include "hemiola/steps/chunked_sum.h"
 #include "hemiola/steps/coordinator.h"
+#include "hemiola/steps/lease.h"
 #include "hemiola/steps/node_steps.h"
 
 namespace hemiola::steps {
@@ -56,6 +57,9 @@ class StepStateMachine : public StateMachine {
   void on_message(const Envelope& message, Instant now, Outbox& out);
   void on_open_step(OpenStep open);
   void on_begin_sum(StepOutcome outcome, Outbox& out);
+  void on_assignment(Assignment assignment);
+  void on_lease_revoked(Outbox& out);
+  void send_reports(Outbox& out);
   void on_plan(const LocalStepPlan& plan);
   void keep_received_state(Outbox& out);
 
@@ -78,16 +82,18 @@ class StepStateMachine : public StateMachine {
   std::optional<Snapshot> received_;
   std::optional<StateSender> sender_;
 
-  StepCall* call_ = nullptr;  // in which the program waits
-  bool has_arrived_ = false;  // the leader has been told, and the program has not proceeded yet
-  bool has_claimed_ = false;  // the leader has been asked, and the program has no answer yet
-  bool has_begun_ = false;    // the same for the share of a local step
+  StepCall* call_ = nullptr;      // in which the program waits
+  bool has_arrived_ = false;      // the leader has been told, and the program has not proceeded yet
+  bool has_claimed_ = false;      // the leader has been asked, and the program has no answer yet
+  bool has_begun_ = false;        // the same for the share of a local step
+  MicroBatchesAdded unreported_;  // those of a lease, which are reported together
 
   // From the leader, until the program takes them.
   bool knows_open_step_ = false;  // no call is served until this is set
   bool may_proceed_ = false;
   std::optional<SendState> state_order_;  // to which nodes the program's state must be sent
-  std::optional<Assignment> assignment_;
+  std::optional<Assignment> assignment_;  // a single micro-batch
+  Lease lease_;
   std::optional<Claim> claim_answer_;
   std::optional<StepsFailed> failure_;
 };

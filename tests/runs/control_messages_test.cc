@@ -18,8 +18,9 @@ namespace {
 
 struct Length {
   int epochs = 2;
-  size_t steps = 32;        // of each worker in an epoch
-  size_t idle_seconds = 0;  // for which all workers compute in one step
+  size_t steps = 32;           // of each worker in an epoch
+  size_t idle_seconds = 0;     // for which all workers compute in one step
+  uint32_t micro_batches = 1;  // for each worker in a step
 };
 
 constexpr size_t kExamplesPerSecond = 1000;
@@ -49,7 +50,7 @@ void train_dense_model(Run& run, const Length& length) {
     if (epoch == 0) run.step(1 + length.idle_seconds * kExamplesPerSecond);
     for ([[maybe_unused]] const uint64_t step : exact.steps(length.steps)) {
       for ([[maybe_unused]] const uint32_t index :
-           exact.micro_batches(static_cast<uint32_t>(run.workers()))) {
+           exact.micro_batches(length.micro_batches * static_cast<uint32_t>(run.workers()))) {
         exact.contribute({{gradient}, 1});
       }
       model[0] += exact.is_local() ? static_cast<float>(run.id()) : 1;
@@ -137,6 +138,21 @@ TEST(SlowControlMessages, The_scheduler_gets_no_more_requests_per_second_in_a_la
   fmt::print("messages for a second of blocks: {} with 16 nodes, {} with 64\n", few, many);
   EXPECT_GT(few, 0);
   EXPECT_LE(many, 2 * few);  // with requests of a fixed size, there would be four times as many
+}
+
+TEST(ControlMessages, The_leader_gets_no_more_claims_per_second_in_a_larger_job) {
+  const auto messages_for_more_micro_batches = [](int nodes) {
+    const auto messages = [&](uint32_t micro_batches) {
+      return nodes * messages_per_node("exact", nodes,
+                                       {.epochs = 1, .steps = 2, .micro_batches = micro_batches});
+    };
+    return messages(200) - messages(100);
+  };
+  const double few = messages_for_more_micro_batches(16),
+               many = messages_for_more_micro_batches(64);
+  fmt::print("messages for 0.2 s of micro-batches: {} with 16 nodes, {} with 64\n", few, many);
+  EXPECT_GT(few, 0);
+  EXPECT_LE(many, 2 * few);  // with a claim for each, there would be four times as many
 }
 
 }  // namespace

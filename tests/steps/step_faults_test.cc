@@ -42,6 +42,12 @@ class FaultyJob {
         nodes_(static_cast<uint32_t>(2 + random_.below(4))),
         setup_(runtime::setup_of(config())) {}
 
+  // Makes the leader lease whole shares of micro-batches, as it would in a large job.
+  FaultyJob& with_leases() {
+    time_between_assignments_ = seconds(1);
+    return *this;
+  }
+
   // Returns what is wrong, or an empty text.
   std::string run(Observations expected, Tally& tally) {
     world_.emplace(world_options());
@@ -176,6 +182,7 @@ class FaultyJob {
                            .steps = {.chunk_values = 8,
                                      .state_chunk_bytes = 48,
                                      .window = 2,
+                                     .time_between_assignments = time_between_assignments_,
                                      .sabotage = sabotage_}}});
     return {process.node->take_core(), [&process](WorkerPort& port) { process.node->serve(port); }};
   }
@@ -216,6 +223,7 @@ class FaultyJob {
   const uint32_t nodes_;
   const runtime::NodeSetup setup_;
   std::vector<Instant> kill_times_;  // the next one is last
+  Duration time_between_assignments_ = steps::Tuning{}.time_between_assignments;
   uint64_t kills_ = 0;
   bool was_stopped_ = false;  // because its last node was asked to leave
   std::list<Process> processes_;
@@ -265,6 +273,31 @@ TEST(StepFaults, Each_deliberate_defect_is_caught) {
     }
     EXPECT_TRUE(is_caught) << static_cast<int>(sabotage);
   }
+}
+
+const Training kManyMicroBatches{.micro_batches = 19};
+
+TEST(StepFaults, Leased_micro_batches_count_once_whatever_fails) {
+  const Observations expected = train_alone(kManyMicroBatches);
+  const Seeds todo = seeds(100, 1'500);
+  Tally tally;
+  for (const uint64_t seed : todo) {
+    const std::string again = replay(seed);
+    FaultyJob job(seed, Sabotage::none, todo.size() == 1, kManyMicroBatches);
+    ASSERT_EQ(job.with_leases().run(expected, tally), "") << again;
+  }
+  EXPECT_GE(tally.finished, todo.size() * 95 / 100);
+}
+
+TEST(StepFaults, A_node_that_ignores_the_revocation_of_its_lease_is_caught) {
+  const Observations expected = train_alone(kManyMicroBatches);
+  Tally tally;
+  bool is_caught = false;
+  for (uint64_t seed = 1; seed <= 10 && !is_caught; ++seed) {
+    FaultyJob job(seed, Sabotage::keeps_revoked_lease, false, kManyMicroBatches);
+    is_caught = !job.with_leases().run(expected, tally).empty();
+  }
+  EXPECT_TRUE(is_caught);
 }
 
 Training local_training(uint64_t seed) {

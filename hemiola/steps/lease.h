@@ -1,0 +1,66 @@
+// A node's progress through an assignment of several micro-batches, the parts into which the batch
+// of a synchronous training step is cut (state_machine.h).
+//
+// Normally a node *claims* each micro-batch that it has computed: it asks the leader, the node that
+// coordinates the job, whether another node was faster. With hundreds of nodes and short
+// micro-batches, the leader could not answer them all. So it *leases* some micro-batches to a node,
+// which means that it gives them to nobody else, and the node adds them to its sum without asking.
+// The last micro-batch of an assignment is always claimed, which also asks for more work.
+//
+// If the node falls behind, the leader revokes the lease (scheduler.h). The node's event loop
+// answers that, so a training loop that has stalled does not hold up the step.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <utility>
+#include <vector>
+
+#include "hemiola/steps/messages.h"
+
+namespace hemiola::steps {
+
+// How many of its later micro-batches a node is told, so that it can prefetch their data.
+inline constexpr size_t kUpcoming = 8;
+
+class Lease {
+ public:
+  Lease() = default;
+  explicit Lease(Assignment assignment)
+      : left_(assignment.leased.begin(), assignment.leased.end()),
+        later_(std::move(assignment.upcoming)) {
+    left_.push_back(assignment.index);
+  }
+
+  // False once the last micro-batch is finished or the lease is given up.
+  bool is_active() const { return !left_.empty(); }
+  // Whether the current micro-batch needs no claim.
+  bool covers_current() const { return left_.size() > 1; }
+
+  // The first unfinished micro-batch, as an assignment of its own. REQUIRES: is_active().
+  Assignment current() const {
+    Assignment single{left_.front(), {}};
+    for (size_t i = 1; i < left_.size() && i <= kUpcoming; ++i)
+      single.upcoming.push_back({.steps_ahead = 0, .index = left_[i]});
+    for (size_t i = 0; i < later_.size() && single.upcoming.size() < kUpcoming; ++i) {
+      single.upcoming.push_back(later_[i]);
+    }
+    return single;
+  }
+
+  // Returns true if the finished micro-batch needs no claim. Another one then follows.
+  bool finish_current() {
+    if (is_active()) left_.pop_front();
+    return is_active();
+  }
+
+  // Ends the lease, and returns how many micro-batches follow the current one. The current one must
+  // then be claimed. REQUIRES: is_active().
+  uint32_t give_up() { return static_cast<uint32_t>(std::exchange(left_, {}).size() - 1); }
+
+ private:
+  std::deque<uint32_t> left_;              // the unfinished micro-batches, in order
+  std::vector<UpcomingMicroBatch> later_;  // planned for this node, but not assigned yet
+};
+
+}  // namespace hemiola::steps
