@@ -48,7 +48,7 @@ BlockScheduler::BlockScheduler(std::shared_ptr<const BlockPlan> plan, uint32_t w
       workers_(workers) {
   const auto& blocks = plan_->blocks;
   const bool grid = !blocks.empty() && blocks.front().row_group != BlockSpec::kNoGroup;
-  if (grid) grid_.emplace(*plan_, nodes_);
+  if (grid) grid_.emplace(*plan_, nodes_, plan_->workers_reserve_columns ? workers_per_node : 1);
   // The updates of workers that share a column add up, so the number of workers is limited. With 64
   // workers on 5 columns, training diverges.
   active_workers_ = grid && nodes_ > 1 ? std::max<size_t>(grid_->columns(), 4) : workers;
@@ -89,35 +89,57 @@ uint32_t BlockScheduler::Left::take(NodeId node) {
   return block;
 }
 
-std::optional<uint32_t> BlockScheduler::next(WorkerId worker, uint32_t pass, uint64_t seed,
-                                             uint32_t holds) {
+BlockScheduler::Left* BlockScheduler::begin_request(WorkerId worker, uint32_t pass, uint64_t seed,
+                                                    uint32_t holds) {
   HEMIOLA_CHECK(worker.value < workers_.size());
-  const NodeId node{worker.value / workers_per_node_};
   WorkerState& state = workers_[worker.value];
   for (; state.blocks.size() > holds; state.blocks.pop_front()) {
     if (grid_) grid_->end_use(state.blocks.front());
   }
-  if (pass < state.pass) return std::nullopt;
+  if (pass < state.pass) return nullptr;
   if (pass > state.pass) {
     state.pass = pass;
     state.over = false;
     forget_old_passes();
   }
   Left& left = left_of(pass, seed);
-  if (left.blocks == 0 || worker.value >= active_workers_) return std::nullopt;
+  return left.blocks > 0 && worker.value < active_workers_ ? &left : nullptr;
+}
+
+std::vector<uint32_t> BlockScheduler::next_stripe(WorkerId worker, Left& left, uint32_t blocks) {
+  WorkerState& state = workers_[worker.value];
+  const NodeId as_node{worker.value};
+  std::vector<uint32_t> stripe =
+      grid_->take_stripe(*left.in_grid, as_node, blocks, finished_nodes(state.pass, 1));
+  for (const uint32_t block : stripe) {
+    grid_->use(block, as_node);
+    state.blocks.push_back(block);
+  }
+  state.over = stripe.empty();
+  left.blocks -= stripe.size();
+  return stripe;
+}
+
+std::optional<uint32_t> BlockScheduler::next(WorkerId worker, uint32_t pass, uint64_t seed,
+                                             uint32_t holds) {
+  Left* const left = begin_request(worker, pass, seed, holds);
+  if (!left) return std::nullopt;
+  const NodeId node{worker.value / workers_per_node_};
+  WorkerState& state = workers_[worker.value];
   if (!grid_) {
-    state.last = left.take(node);
+    state.last = left->take(node);
   } else {
     // The worker's own blocks conflict only with those of other workers.
     for (const uint32_t b : state.blocks) grid_->end_use(b);
-    const auto taken = grid_->take(*left.in_grid, node, state.last, finished_nodes(pass));
+    const auto taken =
+        grid_->take(*left->in_grid, node, state.last, finished_nodes(pass, workers_per_node_));
     for (const uint32_t b : state.blocks) grid_->use(b, node);
     state.over = !taken;
     if (!taken) return std::nullopt;
     grid_->use(*taken, node);
     state.last = taken;
   }
-  --left.blocks;
+  --left->blocks;
   state.blocks.push_back(*state.last);
   return state.last;
 }
@@ -125,6 +147,10 @@ std::optional<uint32_t> BlockScheduler::next(WorkerId worker, uint32_t pass, uin
 std::vector<uint32_t> BlockScheduler::several(WorkerId worker, uint32_t pass, uint64_t seed,
                                               uint32_t holds, uint32_t most) {
   std::vector<uint32_t> blocks;
+  if (plan_->workers_reserve_columns) {
+    Left* const left = begin_request(worker, pass, seed, holds);
+    return left ? next_stripe(worker, *left, most) : blocks;
+  }
   while (const auto block = next(worker, pass, seed, holds++)) {
     blocks.push_back(*block);
     // In a grid the blocks of one worker keep others from their rows.
@@ -140,14 +166,13 @@ std::vector<uint32_t> BlockScheduler::several(WorkerId worker, uint32_t pass, ui
 }
 
 // The nodes whose workers have all ended the pass.
-NumberSet BlockScheduler::finished_nodes(uint32_t pass) const {
+NumberSet BlockScheduler::finished_nodes(uint32_t pass, uint32_t workers_per_node) const {
   const auto workers = static_cast<uint32_t>(workers_.size());
   NumberSet away(workers);
-  for (uint32_t w = 0; w < workers; ++w) away.add(w / workers_per_node_);
+  for (uint32_t w = 0; w < workers; ++w) away.add(w / workers_per_node);
   for (uint32_t w = 0; w < workers && w < active_workers_; ++w) {
     const WorkerState& state = workers_[w];
-    if (state.pass < pass || (state.pass == pass && !state.over))
-      away.remove(w / workers_per_node_);
+    if (state.pass < pass || (state.pass == pass && !state.over)) away.remove(w / workers_per_node);
   }
   return away;
 }

@@ -56,7 +56,8 @@ class BlockScheduler {
   // determines its seed.
   std::optional<uint32_t> next(WorkerId worker, uint32_t pass, uint64_t seed, uint32_t holds = 0);
   // Calls next() up to `most` times. It returns fewer blocks towards the end of the pass, so that
-  // all workers finish at about the same time.
+  // all workers finish at about the same time. If the workers reserve the columns of a grid
+  // themselves, it returns a stripe (grid.h) instead, which may be longer than `most`.
   std::vector<uint32_t> several(WorkerId worker, uint32_t pass, uint64_t seed, uint32_t holds,
                                 uint32_t most);
   // Whether blocks are left. REQUIRES: the pass is not over.
@@ -78,8 +79,11 @@ class BlockScheduler {
     uint32_t take(NodeId node);
   };
 
+  // Notes which blocks the worker has finished. Returns nullptr if it can get none in this pass.
+  Left* begin_request(WorkerId worker, uint32_t pass, uint64_t seed, uint32_t holds);
+  std::vector<uint32_t> next_stripe(WorkerId worker, Left& left, uint32_t blocks);
   // The nodes none of whose workers will take another block in this pass.
-  NumberSet finished_nodes(uint32_t pass) const;
+  NumberSet finished_nodes(uint32_t pass, uint32_t workers_per_node) const;
   Left& left_of(uint32_t pass, uint64_t seed);
   void forget_old_passes();
 

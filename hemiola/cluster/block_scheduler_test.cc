@@ -54,6 +54,27 @@ std::string play(const Assign& assign, uint32_t blocks, uint32_t workers, uint32
   return "";
 }
 
+// Returns the requests per worker in a pass over a grid whose size suits the job.
+double requests_for_grid(uint32_t workers, bool workers_reserve_columns) {
+  BlockPlan plan = *grid(2 * workers, 3 * workers);
+  plan.workers_reserve_columns = workers_reserve_columns;
+  BlockScheduler scheduler(std::make_shared<BlockPlan>(plan), workers, 2);
+  std::vector<int> assigned(plan.blocks.size());
+  uint32_t requests = 0;
+  for (; scheduler.any_left(0); ++requests) {
+    for (const uint32_t block : scheduler.several(WorkerId{requests % workers}, 0, 1, 0, 500)) {
+      ++assigned[block];
+    }
+  }
+  EXPECT_EQ(std::ranges::count(assigned, 1), std::ssize(assigned));
+  return static_cast<double>(requests) / workers;
+}
+
+TEST(BlockScheduler, With_stripes_a_worker_needs_no_more_requests_in_a_larger_job) {
+  EXPECT_LE(requests_for_grid(256, true), requests_for_grid(64, true));
+  EXPECT_GT(requests_for_grid(64, false), 3 * requests_for_grid(16, false));
+}
+
 TEST(BlockScheduler, A_worker_gets_several_blocks_at_once_but_the_last_ones_singly) {
   for (const auto& plan : {loose(400), grid(20, 20)}) {
     BlockScheduler scheduler(plan, 2, 1);

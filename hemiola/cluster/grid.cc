@@ -17,16 +17,19 @@ constexpr double kCriticalFraction = 0.7;
 constexpr uint32_t kLongestBackoff = 8;
 // The cost of moving a row permanently is weighed against its examples in this many passes.
 constexpr double kPassesPerMove = 16;
+// A stripe has enough columns that its worker has a choice, but is so small a part of a pass that
+// the rest can still go to a faster worker.
+constexpr size_t kLeastColumnsInStripe = 8, kLeastStripesInPass = 16;
 
 }  // namespace
 
-Grid::Grid(const BlockPlan& plan, uint32_t nodes)
+Grid::Grid(const BlockPlan& plan, uint32_t nodes, uint32_t workers_per_node)
     : kept_side_(nodes > 1 ? kColumns : kRows),
       changing_side_(1 - kept_side_),
       least_to_move_(plan.min_examples_to_move),
       cells_(plan.blocks.size()),
-      taken_by_node_(nodes),
-      backoffs_(nodes) {
+      taken_by_node_(size_t{nodes} * workers_per_node),
+      backoffs_(taken_by_node_.size()) {
   // An empty block counts as one example.
   for (const BlockSpec& block : plan.blocks) examples_.push_back(block.examples + 1.0);
   for (const uint32_t side : {kRows, kColumns}) {
@@ -44,12 +47,14 @@ Grid::Grid(const BlockPlan& plan, uint32_t nodes)
     const auto count = static_cast<uint32_t>(groups.size());
     Side& s = sides_[side];
     s.users.resize(count);
-    s.at.assign(nodes, NumberSet(count));
+    s.at.assign(taken_by_node_.size(), NumberSet(count));
     s.examples.resize(count);
     for (size_t b = 0; b < cells_.size(); ++b) s.examples[cells_[b][side]] += examples_[b];
     s.free = s.all = NumberSet(count);
+    std::vector<uint32_t> groups_at(nodes);
     for (uint32_t g = 0; g < count; ++g) {
-      s.node.push_back((side == kRows && g < plan.homes.size() ? plan.homes[g] : g) % nodes);
+      const uint32_t home = (side == kRows && g < plan.homes.size() ? plan.homes[g] : g) % nodes;
+      s.node.push_back(home * workers_per_node + groups_at[home]++ % workers_per_node);
       s.at[s.node[g]].add(g);
       s.free.add(g), s.all.add(g);
     }
@@ -60,6 +65,13 @@ Grid::Grid(const BlockPlan& plan, uint32_t nodes)
     uint32_t& at = block_at_[cells_[b][kRows] * columns + cells_[b][kColumns]];
     HEMIOLA_CHECK(at == UINT32_MAX);
     at = b;
+  }
+  // Rows that are assigned in stripes are always in use, so equally fast nodes cannot take them
+  // from each other during a pass. They are therefore balanced at the start, as if for equal
+  // speeds.
+  if (plan.workers_reserve_columns) {
+    std::ranges::fill(taken_by_node_, 1.0);
+    rebalance_rows();
   }
 }
 
@@ -229,27 +241,74 @@ std::optional<Grid::Cell> Grid::choose(const Left& left, NodeId node, std::optio
     return cell;
   if (const auto cell = choose_shared(left, here)) return cell;
   if (taken_by_node_.size() == 1) return std::nullopt;
-  // A slow node takes rows from a fast one only when it has none, so that its speed can be
-  // measured. A fast node may even take a row that a slower one is using.
+  const SpareRows spare = on_ran_out(left, node, away);
+  const auto cell = choose_free(left, node, spare.if_free, last);
+  return cell ? cell : choose_shared(left, spare.even_if_in_use);
+}
+
+// A slow node takes rows from a fast one only when it has none, so that its speed can be measured.
+// A fast node may even take a row that a slower one is using.
+Grid::SpareRows Grid::on_ran_out(const Left& left, NodeId node, const NumberSet& away) {
   const double own = taken_by_node_[node.value];
   some_node_ran_out_ = some_node_ran_out_ || own > 0;
   const bool tries = own == 0 && backoffs_[node.value].left == 0;
-  const auto cell =
-      choose_free(left, node, rows_to_take(left, away, own, tries ? HUGE_VAL : 2 * own), last);
-  return cell ? cell : choose_shared(left, rows_to_take(left, away, own, 0.8 * own));
+  return {rows_to_take(left, away, own, tries ? HUGE_VAL : 2 * own),
+          rows_to_take(left, away, own, 0.8 * own)};
 }
 
 std::optional<uint32_t> Grid::take(Left& left, NodeId node, std::optional<uint32_t> last,
                                    const NumberSet& away) {
   const auto cell = choose(left, node, last, away);
   if (!cell) return std::nullopt;
-  const uint32_t block =
-      block_at_[(*cell)[kRows] * sides_[kColumns].node.size() + (*cell)[kColumns]];
+  return take_cell(left, node, *cell);
+}
+
+std::vector<uint32_t> Grid::rows_of_stripe(const Left& left, NodeId node, const NumberSet& away) {
+  const std::vector<double>& examples = left.examples_[kRows];
+  std::vector<uint32_t> rows;
+  const auto add_if_unfinished = [&](uint32_t row) {
+    if (examples[row] > 0) rows.push_back(row);
+  };
+  sides_[kRows].at[node.value].each(add_if_unfinished);
+  if (!rows.empty()) return rows;
+  const SpareRows spare = on_ran_out(left, node, away);
+  spare.if_free.each([&](uint32_t row) {
+    if (sides_[kRows].free.has(row)) add_if_unfinished(row);
+  });
+  if (rows.empty()) spare.even_if_in_use.each(add_if_unfinished);
+  if (rows.empty()) return {};
+  return {std::ranges::max(rows, {}, [&](uint32_t row) { return examples[row]; })};
+}
+
+// All nodes go through the columns in the same cyclic order, from evenly spaced starting points.
+std::vector<uint32_t> Grid::take_stripe(Left& left, NodeId node, uint32_t blocks,
+                                        const NumberSet& away) {
+  const std::vector<uint32_t> rows = rows_of_stripe(left, node, away);
+  if (rows.empty()) return {};
+  const std::vector<uint32_t>& order = left.priority_[kColumns];
+  const size_t start = node.value * columns() / taken_by_node_.size();
+  size_t wanted_columns = std::max(kLeastColumnsInStripe,
+                                   std::min(blocks / rows.size(), columns() / kLeastStripesInPass));
+  std::vector<uint32_t> stripe;
+  for (size_t i = 0; i < columns() && wanted_columns > 0; ++i) {
+    const uint32_t column = order[(start + i) % columns()];
+    const size_t before = stripe.size();
+    for (const uint32_t row : rows) {
+      if (left.across_[kRows][row].has(column))
+        stripe.push_back(take_cell(left, node, {row, column}));
+    }
+    if (stripe.size() > before) --wanted_columns;
+  }
+  return stripe;
+}
+
+uint32_t Grid::take_cell(Left& left, NodeId node, Cell cell) {
+  const uint32_t block = block_at_[cell[kRows] * sides_[kColumns].node.size() + cell[kColumns]];
   if (!some_node_ran_out_) taken_by_node_[node.value] += examples_[block];
   left.all_ -= examples_[block];
   for (const uint32_t side : {kRows, kColumns}) {
-    left.across_[side][(*cell)[side]].remove((*cell)[1 - side]);
-    left.examples_[side][(*cell)[side]] -= examples_[block];
+    left.across_[side][cell[side]].remove(cell[1 - side]);
+    left.examples_[side][cell[side]] -= examples_[block];
   }
   return block;
 }

@@ -8,14 +8,20 @@
 // node's *own* blocks are those in the rows that are at that node.
 //
 // With several nodes, a worker stays in one column and works through the node's own blocks in
-// that column. A column has fewer parameters than a row, so it is cheaper to move. Rows
-// therefore stay where they are, and a column visits each node once per pass over the data. With
-// one node, a worker stays in one row instead, whose parameters then remain in the CPU caches.
+// that column. The plan should give a column fewer parameters than a row, so that it is cheaper to
+// move. Rows therefore stay where they are, and a column visits each node once per pass over the
+// data. With one node, a worker stays in one row instead, whose parameters then remain in the CPU
+// caches.
 //
 // To balance the load, a node that runs out of blocks takes rows from one that has many left, and
 // before the next pass the rows are redistributed in proportion to the measured speeds. A node that
 // is too slow for even one row gets no work for 1, 2, 4 and then 8 passes, and is tried again in
 // between.
+//
+// In a large job one scheduler cannot follow all visits of columns to nodes. The workers then take
+// turns with the columns by themselves (BlockPlan::workers_reserve_columns), and this class only
+// distributes the rows. It treats each worker as a node of its own, and gives it a *stripe* at a
+// time: its own blocks in several columns.
 #pragma once
 
 #include <array>
@@ -66,7 +72,9 @@ class Grid {
 
  public:
   // REQUIRES: each block has a row group and a column group, and no two blocks have the same ones.
-  Grid(const BlockPlan& plan, uint32_t nodes);
+  // For stripes, `workers_per_node` may be above 1. Each node's rows are then divided among its
+  // workers, and all methods take the number of a worker in place of a node.
+  Grid(const BlockPlan& plan, uint32_t nodes, uint32_t workers_per_node = 1);
   size_t rows() const { return sides_[kRows].node.size(); }
   size_t columns() const { return sides_[kColumns].node.size(); }
 
@@ -87,6 +95,10 @@ class Grid {
   // that no longer work in this pass.
   std::optional<uint32_t> take(Left& left, NodeId node, std::optional<uint32_t> last,
                                const NumberSet& away);
+  // The same for a stripe, whether or not its columns are in use. It has about `blocks` blocks,
+  // within limits on its number of columns. The blocks of a column are consecutive.
+  std::vector<uint32_t> take_stripe(Left& left, NodeId node, uint32_t blocks,
+                                    const NumberSet& away);
 
   // A worker of the node begins or ceases to use the groups of the block.
   void use(uint32_t block, NodeId node);
@@ -108,6 +120,15 @@ class Grid {
   // examples left. Here and below, `near` holds the groups among which the worker may choose.
   std::optional<uint32_t> fullest(const Left& left, uint32_t group, const NumberSet& near) const;
   void rebalance_rows();
+  // Removes the cell from `left`, counts it as work of the node, and returns its block.
+  uint32_t take_cell(Left& left, NodeId node, Cell cell);
+  // The node's rows that have blocks left, or else one that it takes from another node.
+  std::vector<uint32_t> rows_of_stripe(const Left& left, NodeId node, const NumberSet& away);
+  // Notes that the node has no blocks of its own left, and returns the rows that it may take.
+  struct SpareRows {
+    NumberSet if_free, even_if_in_use;
+  };
+  SpareRows on_ran_out(const Left& left, NodeId node, const NumberSet& away);
   std::optional<Cell> choose(const Left& left, NodeId node, std::optional<uint32_t> last,
                              const NumberSet& away);
   // Looks for a block whose groups are both free.
@@ -115,7 +136,8 @@ class Grid {
                                   std::optional<uint32_t> last) const;
   // The rows that a node may take from other nodes: from those in `away`, and from those that have
   // much left and have done fewer than `slower_than` examples. `own` is the number of examples that
-  // the taking node has done. The faster it is than the other node, the smaller a row may be.
+  // the taking node has done. The faster it is than the other node, the fewer examples a row must
+  // have left to be worth taking.
   NumberSet rows_to_take(const Left& left, const NumberSet& away, double own,
                          double slower_than) const;
   // Looks for a block although one or both of its groups are in use.

@@ -14,7 +14,25 @@ constexpr int64_t kMaxBlocksPerRequest = 32;
 // two limits above are multiplied by the number of groups of this many workers.
 constexpr int64_t kWorkersPerScale = 16;
 
+// The column groups of a grid are the partitions of this table, in order (Run::grid()).
+constexpr TableId kColumnTable{1};
+// The scheduler knows which columns are free and which are urgent, so it does better than
+// reservations as long as it keeps up. Its work grows with the square of the number of nodes.
+constexpr uint32_t kMostNodesForScheduledColumns = 32;
+// A worker chooses among this many columns at the front of its queue.
+constexpr size_t kColumnsToChooseFrom = 16;
+
 }  // namespace
+
+bool should_reserve_columns(const BlockPlan& plan, const TableSet& tables) {
+  // Under a staleness bound, a worker that holds a column could wait for one that needs it.
+  const bool rotates_without_bound =
+      tables.size() >= 2 && tables.rotated() && tables.ticks_unheard();
+  if (!rotates_without_bound || tables.place().nodes <= kMostNodesForScheduledColumns) return false;
+  if (plan.blocks.empty() || plan.blocks.front().row_group == BlockSpec::kNoGroup) return false;
+  const auto [first, last] = std::ranges::minmax(plan.blocks, {}, &BlockSpec::column_group);
+  return last.column_group - first.column_group + 1 == tables.options(kColumnTable).spec.rows;
+}
 
 BlockClient::~BlockClient() {
   try {
@@ -27,6 +45,9 @@ void BlockClient::open(Pass pass, FinishedBlocks& finished) {
   pass_ = std::move(pass);
   finished_ = &finished;
   last_answer_ = 1;
+  if (!pass_.plan->workers_reserve_columns) return;
+  first_column_group_ =
+      std::ranges::min(pass_.plan->blocks, {}, &BlockSpec::column_group).column_group;
 }
 
 void BlockClient::request() {
@@ -63,16 +84,19 @@ void BlockClient::receive() {
 }
 
 std::optional<Work> BlockClient::next() {
+  auto work = pass_.plan->workers_reserve_columns ? next_in_reserved_column() : next_in_order();
+  if (!work) asks_for_pause = false;
+  return work;
+}
+
+std::optional<Work> BlockClient::next_in_order() {
   const size_t wanted = 1 + pass_.look_ahead;
   while ((last_answer_ > 0 && queue_.size() < wanted) ||
          (pass_.one_at_a_time && !finished_->empty())) {
     if (!in_flight_) request();
     receive();
   }
-  if (queue_.empty()) {
-    asks_for_pause = false;
-    return std::nullopt;
-  }
+  if (queue_.empty()) return std::nullopt;
   const bool runs_out =
       last_answer_ > 0 && !in_flight_ && queue_.size() <= wanted + last_answer_ / 2;
   if (runs_out && (pass_.always_early || (pass_.batches && blocks_are_short_))) request();
@@ -80,6 +104,43 @@ std::optional<Work> BlockClient::next() {
   queue_.pop_front();
   if (!queue_.empty()) work.next = queue_.front();
   return work;
+}
+
+std::optional<Work> BlockClient::next_in_reserved_column() {
+  if (blocks_in_column_ == 0) {
+    if (in_flight_ && call_.is_done()) receive();
+    if (queue_.empty()) state_.client()->reserve_next(kColumnTable, {});
+    while (queue_.empty() && last_answer_ > 0) {
+      if (!in_flight_) request();
+      receive();
+    }
+    if (queue_.empty()) return std::nullopt;
+    if (!in_flight_ && queue_.size() <= last_answer_) request();
+    reserve_column();
+  }
+  Work work{.block = queue_.front(), .last_known = queue_[--blocks_in_column_]};
+  queue_.pop_front();
+  if (blocks_in_column_ > 0) work.next = queue_.front();
+  return work;
+}
+
+void BlockClient::reserve_column() {
+  std::vector<Key> wanted;
+  auto end = queue_.begin();
+  for (; end != queue_.end(); ++end) {
+    const Key column = column_of(*end);
+    if (std::ranges::count(wanted, column) > 0) continue;
+    if (wanted.size() == kColumnsToChooseFrom) break;
+    wanted.push_back(column);
+  }
+  const Key granted = state_.client()->reserve_next(kColumnTable, wanted).value();
+  const auto others = std::stable_partition(
+      queue_.begin(), end, [&](uint32_t block) { return column_of(block) == granted; });
+  blocks_in_column_ = static_cast<size_t>(others - queue_.begin());
+}
+
+Key BlockClient::column_of(uint32_t block) const {
+  return Key{pass_.plan->blocks[block].column_group - first_column_group_};
 }
 
 void BlockClient::adapt(Duration took, Duration busy, bool has_examples, const Place& place,

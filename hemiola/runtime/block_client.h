@@ -6,6 +6,9 @@
 // A finished block is reported with a later request, as soon as its updates are on two nodes; until
 // then the leader would assign it again after a failure.
 //
+// Blocks are normally processed in the order in which they were assigned. But in a large job with
+// rotated tables, a worker takes those whose partition it can get (table/rotation/reservations.h).
+//
 // A *pass* is one loop over all blocks (operations.h). A *generation* is the time between two
 // changes of the set of nodes (generation.h).
 #pragma once
@@ -31,6 +34,10 @@ struct FinishedBlock {
   uint64_t safe_point = 0;
 };
 using FinishedBlocks = std::deque<FinishedBlock>;
+
+// Whether the workers should reserve the partitions of the plan's columns themselves, instead of
+// leaving it to the scheduler to keep them apart.
+bool should_reserve_columns(const BlockPlan& plan, const TableSet& tables);
 
 // Thread safety: belongs to one worker, in one generation.
 class BlockClient {
@@ -81,6 +88,12 @@ class BlockClient {
 
  private:
   void receive();
+  std::optional<Work> next_in_order();
+  // These implement next() under BlockPlan::workers_reserve_columns.
+  std::optional<Work> next_in_reserved_column();
+  // Waits for the column of any block early in the queue, and moves its blocks to the front.
+  void reserve_column();
+  Key column_of(uint32_t block) const;
 
   WorkerPort& port_;
   SharedState& state_;
@@ -89,9 +102,11 @@ class BlockClient {
   FinishedBlocks* finished_ = nullptr;
   NextBlock call_;
   bool in_flight_ = false;
-  size_t reported_ = 0;         // finished blocks in the request that is in flight
-  std::deque<uint32_t> queue_;  // assigned to this worker, and not begun
-  size_t last_answer_ = 0;      // blocks in the last answer; 0: the scheduler has no more
+  size_t reported_ = 0;              // finished blocks in the request that is in flight
+  std::deque<uint32_t> queue_;       // assigned to this worker, and not begun
+  size_t last_answer_ = 0;           // blocks in the last answer; 0: the scheduler has no more
+  size_t blocks_in_column_ = 0;      // at the front of the queue, whose column this worker holds
+  uint32_t first_column_group_ = 0;  // of the plan
   bool blocks_are_short_ = false;
   uint32_t batch_ = 1;  // blocks in a request
   bool was_refused_ = false;

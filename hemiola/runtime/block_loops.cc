@@ -108,8 +108,11 @@ std::shared_ptr<const BlockPlan> BlockLoops::plan_for(WorkerGeneration& generati
   if (kind_ == Kind::evaluation) return std::make_shared<const BlockPlan>(std::move(plan));
   // Replicas that keep AdaGrad's sums to themselves learn worse from the same blocks each time.
   plan.stays = !config_.sync.averages() || config_.sync.average.rule.merges();
-  // After a failure the scheduler must not send the partitions of the surviving nodes around.
   const TableSet& tables = generation.node.tables;
+  // A worker must not hold a column while it waits for others in a round of averaging.
+  plan.workers_reserve_columns = !generation.node.borrowed_replicas && !config_.sync.strict &&
+                                 should_reserve_columns(plan, tables);
+  // After a failure the scheduler must not send the partitions of the surviving nodes around.
   if (tables.rotated() && tables.recovers()) {
     const uint32_t partitions = tables.options(TableId{0}).spec.rows;
     for (const NodeId home : table::homes_of(partitions, tables.place(), tables.roster())) {

@@ -6,6 +6,8 @@
 // of all tables, so no update is lost.
 #pragma once
 
+#include <optional>
+#include <span>
 #include <vector>
 
 #include "hemiola/core/state_machine.h"
@@ -17,7 +19,17 @@ namespace hemiola::table {
 
 // A Call is a worker's request to the event loop. Fields marked "out" are its results.
 struct TableCall : Call {
-  enum class Operation : uint8_t { fetch, push, intend, tick, barrier, secure, release, expire };
+  enum class Operation : uint8_t {
+    fetch,
+    push,
+    intend,
+    tick,
+    barrier,
+    secure,
+    release,
+    expire,
+    reserve
+  };
   explicit TableCall(Operation o) : Call(StateMachineId::table), operation(o) {}
 
   Operation operation;
@@ -83,6 +95,16 @@ struct IntendCall : TableCall {
   IntendCall() : TableCall(Operation::intend) {}
 
   std::vector<Intent> intents;
+};
+
+// Releases the rotated partition that the worker got from its last such call, and reserves others
+// (rotation/reservations.h). Done when one is granted, or at once if none is wanted.
+struct ReserveCall : TableCall {
+  ReserveCall() : TableCall(Operation::reserve) {}
+
+  TableId table;
+  std::span<const Key> wanted;
+  std::optional<Key> granted;  // out
 };
 
 // Removes expired rows (owner/row_expiry.h) from some of this node's partitions, so few that the

@@ -191,6 +191,16 @@ void Client::intend(std::span<const Use> uses, Clock first, Clock last) {
   calls_->post(call, clock_);
 }
 
+std::optional<Key> Client::reserve_next(TableId table, std::span<const Key> wanted) {
+  release_rows();
+  table::ReserveCall call;
+  call.table = table;
+  call.wanted = wanted;
+  calls_->post(call, clock_);
+  calls_->wait(call, table, &TableStats::wait_rows);
+  return call.granted;
+}
+
 bool Client::here(TableId table, Key key) const {
   uint8_t is_here = 0;
   here(table, {&key, 1}, {&is_here, 1});

@@ -113,6 +113,13 @@ class Client final : public SampledRows {
     intend(table, keys, clock_, clock_ + 1);
   }
 
+  // Takes turns with other workers at the partitions of a rotated table (rotation/reservations.h).
+  // Releases the partition that the last call has returned, waits until one of `wanted` is this
+  // worker's, and returns it. If `wanted` is empty, it only releases.
+  // REQUIRES: a partition stays in `wanted`, in all later calls, until it has been returned.
+  // Between these calls the worker does not wait for other workers.
+  std::optional<Key> reserve_next(TableId table, std::span<const Key> wanted);
+
   // Whether the row would be reached without waiting.
   bool here(TableId table, Key key) const;
   void here(TableId table, std::span<const Key> keys, std::span<uint8_t> out) const override;

@@ -45,12 +45,14 @@ enum class Section : uint16_t {
   backup_ack,  // the number of a batch
 
   // Rotated partitions, which move as a whole to the node that needs them (rotation/rotation.h)
-  partition_request,  // PartitionRequest
-  partition,          // PartitionHead, floats: the receiver is its new owner
-  partition_copy,     // PartitionHead, floats: for one worker to read
-  partition_arrived,  // PartitionHead, to the previous owner and the node that routes requests
-  partition_backup,   // PartitionHead, floats
-  partition_safe,     // PartitionHead, to all: this version is now on two nodes
+  partition_request,       // PartitionRequest
+  partition,               // PartitionHead, floats: the receiver is its new owner
+  partition_copy,          // PartitionHead, floats: for one worker to read
+  partition_arrived,       // PartitionHead, to the previous owner and the node that routes requests
+  partition_backup,        // PartitionHead, floats
+  partition_safe,          // PartitionHead, to all: this version is now on two nodes
+  partition_quiet_backup,  // as `partition_backup`, but only the sender gets `partition_safe`
+  partition_reservation,   // PartitionRequest, which waits its turn (rotation/reservations.h)
 
   // A round trip to the node that has the sender's backups (safe_points.h)
   ping,  // nothing; answered by `pong`
@@ -114,13 +116,14 @@ struct PushStatus {
 struct PartitionRequest {
   uint32_t partition = 0;
   NodeId origin;
-  WorkerId reader;  // who wants a copy; kNoWorker: the origin wants to own the partition
+  // Who reserves the partition, or wants a copy. kNoWorker: the origin wants to own it at once.
+  WorkerId worker;
 };
 
 struct PartitionHead {
   uint64_t version = 0;
   uint32_t partition = 0;
-  WorkerId reader;  // of a copy
+  WorkerId worker;  // who gets the copy, or whose reservation is granted; otherwise kNoWorker
 };
 
 // Begins an inventory, a node's list of the partitions of which it has copies.

@@ -57,7 +57,8 @@ class TableService {
   virtual void push(const TableCall& call, TablePush& part) = 0;
   virtual void intend(const TableCall& call, std::vector<Intent>& intents) = 0;
   virtual void flush(const FlushCall& call, RowUses& uses) = 0;
-  virtual void expire(ExpireCall&) {}  // only for sparse tables
+  virtual void expire(ExpireCall&) {}    // only for sparse tables
+  virtual void reserve(ReserveCall&) {}  // only for rotated tables
   // Returns a node that lags so far behind in confirming this node's updates that workers must
   // wait.
   virtual std::optional<NodeId> backlog() const { return std::nullopt; }

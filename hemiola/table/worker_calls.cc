@@ -37,6 +37,9 @@ void WorkerCalls::take(TableCall& call) {
   } else if (call.operation == Operation::expire) {
     auto& expire = static_cast<ExpireCall&>(call);
     services_[expire.table.value]->expire(expire);
+  } else if (call.operation == Operation::reserve) {
+    auto& reserve = static_cast<ReserveCall&>(call);
+    services_[reserve.table.value]->reserve(reserve);
   } else {
     flush(static_cast<FlushCall&>(call));
   }
@@ -73,7 +76,8 @@ void WorkerCalls::complete_calls() {
   std::erase_if(waiting_, [&](Waiting& waiting) {
     TableCall& call = *waiting.call;
     if (may_complete(call)) {
-      if (call.operation != Operation::fetch) call.waited_for = clocks_.slowest_node();
+      if (call.operation != Operation::fetch && call.operation != Operation::reserve)
+        call.waited_for = clocks_.slowest_node();
       if (call.operation == Operation::barrier) call.clock = clocks_.start();
       context_.out->complete(call);
       return true;
@@ -107,6 +111,10 @@ bool WorkerCalls::may_complete(const TableCall& call) const {
     case Operation::intend:
     case Operation::expire:
       return true;
+    case Operation::reserve: {
+      const auto& reserve = static_cast<const ReserveCall&>(call);
+      return reserve.wanted.empty() || reserve.granted;
+    }
     case Operation::tick:
       return !backlog() && context_.tables.gate().may_start(call.clock, clocks_.slowest());
     case Operation::barrier:
@@ -123,6 +131,7 @@ std::string WorkerCalls::reason_for_waiting(const TableCall& call) const {
   const std::string slowest =
       fmt::format("node {} is at clock {}", clocks_.slowest_node().value, clocks_.slowest().value);
   if (call.operation == Operation::fetch) return fmt::format("for rows (the slowest: {})", slowest);
+  if (call.operation == Operation::reserve) return "for partitions that other workers are using";
   if (call.operation == Operation::barrier) return "at a barrier: " + slowest;
   if (call.operation == Operation::secure) return "for its changes to be on two nodes";
   if (const auto node = backlog())

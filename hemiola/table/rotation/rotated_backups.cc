@@ -13,6 +13,10 @@ constexpr size_t kBytesPerPace = size_t{16} << 20;
 // Givers retain their copies until a later version is safe. When so much has arrived, it is backed
 // up without waiting for a round, to bound their memory.
 constexpr size_t kMostArrivedBytes = size_t{8} << 20;
+// An announcement lets other nodes drop their older copies, and spares them their own backups of
+// these. In larger jobs that is worth its messages only for a partition's newest version.
+constexpr uint32_t kMostNodesToAnnounceAll = 32;
+constexpr Duration kQuietBackupDelay = milliseconds(20);
 
 }  // namespace
 
@@ -53,12 +57,17 @@ bool RotatedBackups::needs_sending(uint32_t number) const {
   return needed_[number] > std::max(sent_[number], partition(number).safe_version);
 }
 
+bool RotatedBackups::is_quiet(uint32_t number) const {
+  return !partition(number).owned && context_.place.nodes > kMostNodesToAnnounceAll;
+}
+
 void RotatedBackups::begin_round(uint64_t number) {
+  if (deferred_.empty()) deferred_until_ = context_.now + kQuietBackupDelay;
   Round& round = rounds_.emplace_back(Round{number, {}});
   for (uint32_t changed = 0; changed < needed_.size(); ++changed) {
     if (needed_[changed] <= partition(changed).safe_version) continue;
     round.versions.emplace_back(changed, needed_[changed]);
-    queue_.insert(changed);
+    (is_quiet(changed) ? deferred_ : queue_).insert(changed);
   }
   bytes_of_last_round_ = round.versions.size() * table_.format.float_form().bytes();
   has_unsent_changes_ = false;
@@ -71,6 +80,8 @@ Duration RotatedBackups::time_between_rounds() const {
 }
 
 void RotatedBackups::poll() {
+  if (context_.now >= deferred_until_) queue_.merge(std::exchange(deferred_, {}));
+  if (!deferred_.empty()) context_.wake_at(deferred_until_);
   const NodeId backup = backup_node_of(context_.place.self, context_.place);
   while (!queue_.empty() && context_.frames.unacknowledged_bytes(backup) < kBackupWindowBytes) {
     const uint32_t number = queue_.extract(queue_.begin()).value();
@@ -81,7 +92,9 @@ void RotatedBackups::poll() {
       copy.safe_version = copy.version;
       continue;
     }
-    send_partition(context_, table_, backup, Section::partition_backup, {copy.version, number, {}},
+    send_partition(context_, table_, backup,
+                   is_quiet(number) ? Section::partition_quiet_backup : Section::partition_backup,
+                   {copy.version, number, kNoWorker},
                    (copy.owned ? copy.working : copy.retained)->data());
   }
   for (; !rounds_.empty(); rounds_.pop_front()) {
@@ -93,7 +106,8 @@ void RotatedBackups::poll() {
   }
 }
 
-void RotatedBackups::on_backup(const PartitionHead& head, const float* values) {
+void RotatedBackups::on_backup(const ReceivedSection& section, const PartitionHead& head,
+                               const float* values) {
   RotatedPartition& copy = partition(head.partition);
   const bool is_newest = head.version > copy.version || !copy.retains;
   if (!copy.owned && is_newest && head.version >= copy.safe_version) {
@@ -102,6 +116,10 @@ void RotatedBackups::on_backup(const PartitionHead& head, const float* values) {
     vec().copy(copy.retained->data(), values, table_.format.length());
     copy.retains = true;
     copy.version = head.version;
+  }
+  if (section.kind == Section::partition_quiet_backup) {
+    context_.frames.open(section.from, Section::partition_safe, table_.id).put(head);
+    return on_safe(head);
   }
   for (NodeId node{0}; node.value < context_.place.nodes; ++node.value) {
     context_.frames.open(node, Section::partition_safe, table_.id).put(head);

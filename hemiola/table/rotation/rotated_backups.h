@@ -5,6 +5,12 @@
 // *rounds*. For each partition this class knows the version that will contain the node's last
 // change. The change is *safe*, which means that it survives the failure of one node, when any node
 // announces that it has backed up that version or a later one.
+//
+// A round also backs up the partitions that the node has changed and then passed on to another
+// node. Every node has many of these, so in a large job such a backup is *quiet*: its receiver
+// announces it only to its sender, instead of to all nodes. A quiet backup is also delayed for a
+// moment. At the end of a pass over the data all nodes begin a round, so the partition's present
+// owner usually backs up a later version meanwhile, and the quiet backup can be left out.
 #pragma once
 
 #include <deque>
@@ -16,8 +22,9 @@
 
 namespace hemiola::table {
 
-// Sends a partition's values. Returns where they are in the outgoing message; the pointer is valid
-// until the next message is begun (Frames::open()). Throws NonFiniteValue.
+// Sends a partition's values in a message of this `kind`. Returns where they are in the outgoing
+// message; the pointer is valid until the next message is begun (Frames::open()). Throws
+// NonFiniteValue.
 const float* send_partition(Context& context, const NodeTable& table, NodeId to, Section kind,
                             const PartitionHead& head, const float* values);
 
@@ -37,8 +44,8 @@ class RotatedBackups {
   bool is_complete(uint64_t round) const { return round <= last_complete_; }
   Duration time_between_rounds() const;
 
-  // These handle the messages `partition_backup` and `partition_safe` (messages.h).
-  void on_backup(const PartitionHead& head, const float* values);
+  // These handle a backup, quiet or not, and its announcement (messages.h).
+  void on_backup(const ReceivedSection& section, const PartitionHead& head, const float* values);
   void on_safe(const PartitionHead& head);
   // Sends queued partitions as far as flow control allows, and completes the rounds that are safe.
   void poll();
@@ -51,6 +58,7 @@ class RotatedBackups {
 
   RotatedPartition& partition(uint32_t number) const { return table_.rotated->all[number]; }
   bool needs_sending(uint32_t number) const;
+  bool is_quiet(uint32_t number) const;  // its backup would be confirmed only to this node
 
   Context& context_;
   NodeTable& table_;
@@ -60,6 +68,9 @@ class RotatedBackups {
   std::vector<uint64_t> sent_;    // by partition: the last version that was sent to the backup
   // The partitions that wait to be sent to the backup.
   std::set<uint32_t> queue_;
+  // Passed-on partitions that enter the queue at `deferred_until_`.
+  std::set<uint32_t> deferred_;
+  Instant deferred_until_;
   std::deque<Round> rounds_;
   uint64_t last_reserved_ = 0;
   uint64_t last_complete_ = 0;

@@ -141,34 +141,25 @@ void Rotation::end_generation() {
 bool Rotation::take(const ReceivedSection& section) {
   const std::lock_guard guard(table_.rotated->mutex);
   Reader reader(section.body);
-  if (section.kind == Section::partition_request) {
+  if (section.kind == Section::partition_request ||
+      section.kind == Section::partition_reservation) {
     const auto request = reader.get<PartitionRequest>();
     if (!reader.finished() || request.partition >= whereabouts_.size() ||
         request.origin.value >= context_.place.parties())
       return false;
-    on_request(request);
+    section.kind == Section::partition_request ? on_request(request) : on_reservation(request);
     return true;
   }
   const auto head = reader.get<PartitionHead>();
-  const bool has_values = section.kind == Section::partition ||
-                          section.kind == Section::partition_copy ||
-                          section.kind == Section::partition_backup;
+  const bool has_values =
+      section.kind == Section::partition || section.kind == Section::partition_copy ||
+      section.kind == Section::partition_backup || section.kind == Section::partition_quiet_backup;
   const auto* values = reinterpret_cast<const float*>(
       reader.skip(has_values ? table_.format.float_form().bytes() : 0));
   if (!reader.finished() || head.partition >= whereabouts_.size()) return false;
   switch (section.kind) {
     case Section::partition:
-      if (partition(head.partition).owned) return false;
-      ++table_.relocations;
-      for (const NodeId node : std::set{section.from, table_.homes[head.partition]}) {
-        // With backups a giver keeps its copy anyway, so it need not know unless it is leaving.
-        const bool cares = node == table_.homes[head.partition] || context_.tables.copies() == 1 ||
-                           node.value >= context_.place.nodes;
-        if (cares) context_.frames.open(node, Section::partition_arrived, table_.id).put(head);
-      }
-      become_owner(head.partition, head.version, values);
-      backups_.note_arrival(head.partition);
-      return true;
+      return on_partition(section.from, head, values);
     case Section::partition_copy:
       on_copy(head, values);
       return true;
@@ -176,7 +167,8 @@ bool Rotation::take(const ReceivedSection& section) {
       on_arrived(section.from, head);
       return true;
     case Section::partition_backup:
-      backups_.on_backup(head, values);
+    case Section::partition_quiet_backup:
+      backups_.on_backup(section, head, values);
       return true;
     case Section::partition_safe:
       backups_.on_safe(head);
@@ -184,6 +176,26 @@ bool Rotation::take(const ReceivedSection& section) {
     default:
       return false;
   }
+}
+
+bool Rotation::on_partition(NodeId from, const PartitionHead& head, const float* values) {
+  const uint32_t number = head.partition;
+  const bool is_grant = head.worker != kNoWorker;
+  if (partition(number).owned) return false;
+  if (is_grant && !reservations_.grant(head.worker, number)) return false;
+  ++table_.relocations;
+  for (const NodeId node : std::set{from, table_.homes[number]}) {
+    // With backups a giver keeps its copy anyway, so it need not know unless it is leaving.
+    const bool cares = node == table_.homes[number] || context_.tables.copies() == 1 ||
+                       node.value >= context_.place.nodes;
+    if (cares) context_.frames.open(node, Section::partition_arrived, table_.id).put(head);
+  }
+  if (!is_grant) overtaken_requests_.erase(number);
+  if (is_grant && whereabouts_[number].requested) overtaken_requests_.insert(number);
+  become_owner(number, head.version, values);
+  backups_.note_arrival(number);
+  if (is_grant) serve_reserve_call(head.worker, from);
+  return true;
 }
 
 void Rotation::request(uint32_t number, WorkerId reader) {
@@ -194,24 +206,66 @@ void Rotation::request(uint32_t number, WorkerId reader) {
 }
 
 // Each node forwards to a later owner than it was itself, so a request catches up.
+void Rotation::forward(Section kind, const PartitionRequest& request) {
+  const NodeId next = whereabouts_[request.partition].owner;
+  if (next != context_.place.self) context_.frames.open(next, kind, table_.id).put(request);
+}
+
 void Rotation::on_request(const PartitionRequest& request) {
   const RotatedPartition& copy = partition(request.partition);
   if (!copy.owned) {
-    const NodeId next = whereabouts_[request.partition].owner;
-    if (next != context_.place.self)
-      context_.frames.open(next, Section::partition_request, table_.id).put(request);
-  } else if (request.reader != kNoWorker) {
+    forward(Section::partition_request, request);
+  } else if (request.worker != kNoWorker) {
     send_partition(context_, table_, request.origin, Section::partition_copy,
-                   {copy.version, request.partition, request.reader}, copy.working->data());
+                   {copy.version, request.partition, request.worker}, copy.working->data());
   } else if (request.origin != context_.place.self) {
     give(request.partition, request.origin);
+  } else {
+    overtaken_requests_.erase(request.partition);
+    whereabouts_[request.partition].requested = false;
   }
 }
 
-void Rotation::give(uint32_t number, NodeId to) {
+void Rotation::reserve(ReserveCall& call) {
+  const std::lock_guard guard(table_.rotated->mutex);
+  for (const PartitionRequest& next : reservations_.end_use(call.worker)) on_reservation(next);
+  if (call.wanted.empty()) return;
+  for (const uint32_t number : reservations_.choose(call.worker, call.wanted)) {
+    const NodeId self = context_.place.self;
+    const NodeId to = partition(number).owned ? self : table_.homes[number];
+    context_.frames.open(to, Section::partition_reservation, table_.id)
+        .put(PartitionRequest{number, self, call.worker});
+  }
+  reserve_calls_[call.worker] = &call;
+  serve_reserve_call(call.worker, context_.place.self);
+}
+
+void Rotation::on_reservation(const PartitionRequest& reservation) {
+  const uint32_t number = reservation.partition;
+  if (reservations_.enqueue_if_held(reservation)) return;
+  if (!partition(number).owned) {
+    forward(Section::partition_reservation, reservation);
+  } else if (reservation.origin != context_.place.self) {
+    give(number, reservation.origin, reservation.worker);
+  } else if (reservations_.grant(reservation.worker, number)) {
+    serve_reserve_call(reservation.worker, context_.place.self);
+  }
+}
+
+void Rotation::serve_reserve_call(WorkerId worker, NodeId last_holder) {
+  if (!reserve_calls_.contains(worker)) return;
+  const auto number = reservations_.begin_use(worker);
+  if (!number) return;
+  ReserveCall& call = *reserve_calls_.extract(worker).mapped();
+  call.granted = Key{*number};
+  call.waited_for = last_holder;
+}
+
+void Rotation::give(uint32_t number, NodeId to, WorkerId granted_to) {
   RotatedPartition& copy = partition(number);
-  const float* const sent = send_partition(context_, table_, to, Section::partition,
-                                           {++copy.version, number, {}}, copy.working->data());
+  const float* const sent =
+      send_partition(context_, table_, to, Section::partition, {++copy.version, number, granted_to},
+                     copy.working->data());
   if (whereabouts_[number].writers > 0) {
     copy.retained = copy.base = make_buffer(sent);
   } else {
@@ -248,7 +302,8 @@ void Rotation::become_owner(uint32_t number, uint64_t version, const float* valu
   copy.given_to = 0;
   backups_.note_change(number);
   Whereabouts& whereabouts = whereabouts_[number];
-  whereabouts = {context_.place.self, version, false, whereabouts.writers};
+  whereabouts = {context_.place.self, version, overtaken_requests_.contains(number),
+                 whereabouts.writers};
   residues_.erase(number);
   if (!context_.place.leaves()) in_transit_.erase(number);
   if (timed_request_ && timed_request_->first == number) {
@@ -264,8 +319,8 @@ void Rotation::become_owner(uint32_t number, uint64_t version, const float* valu
 
 void Rotation::on_copy(const PartitionHead& head, const float* values) {
   std::erase_if(waiting_[head.partition], [&](const Waiting& waiting) {
-    if (!waiting.wants_copy || waiting.call->worker != head.reader) return false;
-    Held& held = held_by(head.reader)[head.partition];
+    if (!waiting.wants_copy || waiting.call->worker != head.worker) return false;
+    Held& held = held_by(head.worker)[head.partition];
     held.buffers.push_back(make_buffer(values));
     held.has_private_copy = true;
     waiting.call->rows[waiting.index] = held.buffers.back()->data();
@@ -365,8 +420,9 @@ void Rotation::settle_residue(uint32_t number) {
 }
 
 bool Rotation::is_delivered(uint64_t flushed) const {
-  return std::ranges::none_of(residues_,
-                              [&](const auto& residue) { return residue.second <= flushed; });
+  return overtaken_requests_.empty() && std::ranges::none_of(residues_, [&](const auto& residue) {
+           return residue.second <= flushed;
+         });
 }
 
 TableService::Commit Rotation::begin_commit(bool) {

@@ -5,7 +5,7 @@
 // to one node at a time, so the partition can travel to the updates and no update needs to travel.
 // A node asks a partition's *home*, a fixed node, which forwards the request to the last owner that
 // it knows. The owner answers at once: with the partition itself, or with a copy for a worker that
-// only reads.
+// only reads. In a large job the workers take turns without the scheduler (reservations.h).
 //
 // If a partition leaves while workers still write to it, they continue on a local copy. Their
 // further changes are the *residue*. The node fetches the partition again and adds the residue to
@@ -26,6 +26,7 @@
 #include <vector>
 
 #include "hemiola/table/node_table.h"
+#include "hemiola/table/rotation/reservations.h"
 #include "hemiola/table/rotation/rotated_backups.h"
 #include "hemiola/table/table_service.h"
 
@@ -51,6 +52,7 @@ class Rotation final : public TableService {
   void push(const TableCall&, TablePush&) override {}  // workers add to a partition themselves
   void intend(const TableCall& call, std::vector<Intent>& intents) override;
   void flush(const FlushCall& call, RowUses& uses) override;
+  void reserve(ReserveCall& call) override;
 
   uint64_t flushed() const override { return last_residue_; }
   bool is_delivered(uint64_t flushed) const override;
@@ -90,8 +92,13 @@ class Rotation final : public TableService {
   void reload(uint32_t number, LostRows& lost_rows);  // from a checkpoint or initial values
 
   void request(uint32_t number, WorkerId reader);
+  void forward(Section kind, const PartitionRequest& request);
   void on_request(const PartitionRequest& request);
-  void give(uint32_t number, NodeId to);
+  void on_reservation(const PartitionRequest& reservation);
+  // Completes the worker's ReserveCall, if it waits in one and has been granted a partition.
+  void serve_reserve_call(WorkerId worker, NodeId last_holder);
+  void give(uint32_t number, NodeId to, WorkerId granted_to = kNoWorker);
+  bool on_partition(NodeId from, const PartitionHead& head, const float* values);
   void become_owner(uint32_t number, uint64_t version, const float* values);
   void on_copy(const PartitionHead& head, const float* values);
   void on_arrived(NodeId owner, const PartitionHead& head);
@@ -103,6 +110,11 @@ class Rotation final : public TableService {
   NodeTable& table_;
   Intents intents_;  // which partitions the workers have announced they will use, and when
   RotatedBackups backups_;
+  Reservations reservations_;
+  std::map<WorkerId, ReserveCall*> reserve_calls_;  // in which workers wait
+  // Partitions that a reservation has brought here while an ordinary request for them was under
+  // way. That request may still move them, so barriers wait for it.
+  std::set<uint32_t> overtaken_requests_;
   // By partition and node: the copies that the nodes reported when the set of nodes last changed.
   std::vector<std::vector<RotatedRecord>> records_;
   bool started_ = false;

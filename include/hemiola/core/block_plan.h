@@ -46,7 +46,11 @@ struct BlockPlan {
   // block (Work::next) and can prefetch that block's rows.
   bool looks_ahead = false;
 
-  // The engine sets `stays` and `homes`; a program need not.
+  // The engine sets `workers_reserve_columns`, `stays` and `homes`; a program need not.
+
+  // If true, the workers take turns with the column groups by themselves, so the scheduler only
+  // keeps them in different row groups, and can assign many blocks at once.
+  bool workers_reserve_columns = false;
 
   // If true, a block goes to the same node in every pass, as long as that node keeps up with the
   // others. It has no effect with `in_order`.

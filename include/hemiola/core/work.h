@@ -22,10 +22,10 @@ struct Work {
   uint32_t block = 0;
   // The pass over the data, counted from 0.
   uint32_t epoch = 0;
-  // The block that this worker will process after `block`, if it has been assigned already.
+  // The block that this worker will process after `block`, if that is already decided.
   std::optional<uint32_t> next;
-  // The last block in this worker's queue, which is `block` itself if no other is queued. Under the
-  // scheme "rotate", where partitions of rows move between nodes, it tells which partition to
+  // The last block whose turn on this worker is already decided, which may be `block` itself. Under
+  // the scheme "rotate", where partitions of rows move between nodes, it tells which partition to
   // request early.
   std::optional<uint32_t> last_known = {};
 };
