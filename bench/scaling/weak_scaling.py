@@ -13,6 +13,7 @@ import argparse
 import json
 import math
 import os
+import random
 import subprocess
 import sys
 import tempfile
@@ -26,20 +27,19 @@ from support.scale_plot import COLOURS, FAINT, GRID, INK, line, text  # noqa: E4
 PICTURE = ROOT / "docs/img/weak_scaling.svg"
 JOBS = {"diloco": "dense model, diloco", "gossip": "dense model, gossip",
         "clicks": "click model, ssp(3)", "exact": "dense model, exact steps",
-        "mf_uniform": "matrix factorisation, uniform", "mf": "matrix factorisation, skewed"}
-# The exponent of the power law by which items are drawn. 0.9 is the generator's default.
-MF_SKEW = {"mf": 0.9, "mf_uniform": 0}
+        "micro_batches": "tiny model, short micro-batches",
+        "mf_uniform": "mf, uniform", "mf_users": "mf, skewed users",
+        "mf": "mf, skewed users and items"}
+# The exponent of the power law by which the generator draws items; 0.9 is its default. It always
+# draws users with the exponent 0.6, so the uniform ratings come from write_uniform_ratings().
+MF_SKEW = {"mf": 0.9, "mf_users": 0, "mf_uniform": None}
+CURVE_COLOURS = [*COLOURS, INK, "#e08a00", "#00a0b0"]
 LEAST_EFFICIENCY, LONGEST_PAUSE = 0.8, 1.0
 MOST_CPU_SECONDS, MOST_BYTES = 300, 8e9
 
 # Each node of `mf` has 10 M ratings of its own users, which take 20 ns each. One simulated rating
 # stands for 500, so the simulation needs little memory, and its messages have the real sizes.
 MF_JOB = """
-[data]
-kind = "synthetic"
-generator = "ratings"
-items = 20_000
-
 [model]
 kind = "mf"
 dim = 32
@@ -53,7 +53,7 @@ save = false
 [sync]
 scheme = "rotate"
 """
-MF_RATINGS_PER_NODE, MF_USERS_PER_NODE, MF_COST = 20_000, 200, "10us"
+MF_RATINGS_PER_NODE, MF_USERS_PER_NODE, MF_ITEMS, MF_COST = 20_000, 200, 20_000, "10us"
 
 
 class Measured(NamedTuple):
@@ -73,6 +73,23 @@ def run(command: list[str], folder: str) -> Measured:
     return Measured(output, usage.ru_utime + usage.ru_stime, 1024 * usage.ru_maxrss)
 
 
+def write_uniform_ratings(path: Path, ratings: int, users: int) -> None:
+    draw = random.Random(1).randrange
+    pairs = ((draw(users), draw(MF_ITEMS)) for _ in range(ratings))
+    with path.open("w", encoding="utf-8") as file:
+        file.writelines(f"{user} {item} {1 + user % 3 + item % 3}\n" for user, item in pairs)
+
+
+def mf_data(job: str, nodes: int, folder: str) -> list[str]:
+    """Returns the settings of the job's data."""
+    ratings, users = MF_RATINGS_PER_NODE * nodes, MF_USERS_PER_NODE * nodes
+    if MF_SKEW[job] is None:
+        write_uniform_ratings(Path(folder, "uniform.txt"), ratings, users)
+        return ["data.kind=ratings", "data.train=uniform.txt"]
+    return ["data.kind=synthetic", "data.generator=ratings", f"data.examples={ratings}",
+            f"data.users={users}", f"data.items={MF_ITEMS}", f"data.skew={MF_SKEW[job]}"]
+
+
 def throughput(build: Path, job: str, nodes: int, folder: str) -> tuple[float, Measured]:
     if job not in MF_SKEW:
         measured = run([str(build / "bench/scaling/weak_scaling_job"), job, str(nodes)], folder)
@@ -80,8 +97,7 @@ def throughput(build: Path, job: str, nodes: int, folder: str) -> tuple[float, M
     Path(folder, "mf.toml").write_text(MF_JOB, encoding="utf-8")
     measured = run([str(build / "hemiola"), "sim", "mf.toml", "--json", "--quiet",
                     f"--nodes={nodes}", f"--cost-per-example={MF_COST}",
-                    f"data.examples={MF_RATINGS_PER_NODE * nodes}",
-                    f"data.users={MF_USERS_PER_NODE * nodes}", f"data.skew={MF_SKEW[job]}"], folder)
+                    *mf_data(job, nodes, folder)], folder)
     first_epoch = json.loads(measured.output)["epochs"][0]
     return first_epoch["samples"] / first_epoch["seconds"], measured
 
@@ -105,7 +121,7 @@ def draw(efficiencies: dict[str, list[float]], counts: list[int]) -> str:
         parts += [line(left, up(percent / 100), left + width, up(percent / 100), GRID),
                   text(left - 8, up(percent / 100) + 4, f"{percent} %", "end")]
     parts += [text(across(nodes), top + height + 20, str(nodes)) for nodes in counts]
-    for row, ((job, shares), colour) in enumerate(zip(efficiencies.items(), [*COLOURS, INK])):
+    for row, ((job, shares), colour) in enumerate(zip(efficiencies.items(), CURVE_COLOURS)):
         points = [(across(nodes), up(share)) for nodes, share in zip(counts, shares)]
         path = " ".join(f"{x:.1f},{y:.1f}" for x, y in points)
         parts.append(f'<polyline points="{path}" fill="none" stroke="{colour}" stroke-width="2"/>')
