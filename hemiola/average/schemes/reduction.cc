@@ -56,11 +56,11 @@ void write_mean(std::span<const float* const> parts, float by, float* mean, floa
 // In a large job a short vector has fewer owners than there are nodes, so that the number of
 // messages does not grow with n². That is possible only if all nodes begin a round of their own
 // accord.
-uint32_t number_of_owners(uint32_t nodes, uint32_t lane, size_t floats) {
+uint32_t number_of_owners(uint32_t nodes, uint32_t lane, size_t floats, size_t chunk_floats) {
   constexpr uint32_t kSmallJob = 8;
-  constexpr size_t kShortestBlock = 2048;
+  const size_t shortest_block = std::max(chunk_floats / 16, kLine);
   if (nodes <= kSmallJob || lane == kLaneOfRounds) return nodes;
-  return static_cast<uint32_t>(std::clamp<size_t>(floats / kShortestBlock, 1, nodes));
+  return static_cast<uint32_t>(std::clamp<size_t>(floats / shortest_block, 1, nodes));
 }
 
 }  // namespace
@@ -69,7 +69,7 @@ Reduction::Reduction(const Place& place, uint32_t lane, size_t floats, const Cod
                      uint64_t seed, size_t chunk_floats)
     : place_(place),
       lane_(lane),
-      owners_(number_of_owners(place.nodes, lane, floats)),
+      owners_(number_of_owners(place.nodes, lane, floats, chunk_floats)),
       is_short_(
           owners_ == place.nodes &&
           (floats < place.nodes || (floats <= chunk_floats &&
