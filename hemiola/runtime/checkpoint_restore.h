@@ -2,7 +2,7 @@
 //
 // The numbers of nodes and workers, the synchronisation scheme and even the rows of the parameter
 // tables may differ from those of the run that wrote the checkpoint. The parameters are always
-// restored. What a scheme keeps in addition, such as momentum and the errors of compression, is
+// restored. What a scheme keeps in addition, such as momentum and error-feedback residuals, is
 // restored only if it still has its meaning.
 #pragma once
 
@@ -29,7 +29,8 @@ struct ResumePlan {
   Resuming what = Resuming::all;
   std::string text;  // for people: what is restored, and why not all
 };
-// `manifest` is the checkpoint's description of its contents.
+// `manifest` is the checkpoint's description of its contents. `borrows_replicas` says that the
+// replicas are *borrowed*: they are arrays that the user's program owns.
 ResumePlan resume_plan(const Manifest& manifest, const EngineConfig& config,
                        bool borrows_replicas = false);
 
@@ -47,14 +48,14 @@ std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config,
                                                const Declarations& declared,
                                                const std::string& path);
 
-// Every node calls one of these. With shared tables, it calls restore_tables() before it creates
-// their first state machine. Under an averaging scheme, it calls restore_replicas() after it has
-// created `machine`.
+// Every node calls one of these. With a parameter server, it calls restore_tables() before it
+// starts the protocol of the tables. Under an averaging scheme, it calls restore_replicas() after
+// it has created `machine`.
 void restore_tables(const CheckpointReader& checkpoint, TableSet& tables);
 void restore_replicas(const CheckpointReader& checkpoint, Resuming what, ReplicaSet& replicas,
                       AverageStateMachine& machine);
 
-// Fills the arrays of a worker's replicas (program_replicas.h) from the tables that have them.
+// Fills a worker's borrowed arrays (program_replicas.h). The checkpoint stores each as a table.
 void restore_borrowed(const CheckpointReader& checkpoint, const Declarations& declared);
 
 }  // namespace hemiola::runtime

@@ -9,7 +9,7 @@
 namespace hemiola::steps {
 
 // Both add weight * values[i] to sum[i], or overwrite sum[i] if `first` is set. They return the
-// exponent of the largest product (fixed_point.h).
+// binary exponent of the product with the largest magnitude (fixed_point.h).
 struct SumKernels {
   static const SumKernels baseline, avx2, avx512;
 

@@ -31,7 +31,7 @@ class SafePoints {
   void on_pong() { ++pongs_; }
   // Begins a commit if one is due. Call it before the tables' TableService::poll().
   void begin_commit();
-  // Publishes the points that have become safe.
+  // Ends the commits that are complete, and lets the workers see that their points are safe.
   void end_commits();
 
  private:

@@ -65,8 +65,9 @@ class Parameters {
 
   // Sets out[i] to the row of keys[i]; keys may repeat. Blocks until all these rows are on this
   // node and as fresh as the synchronisation scheme requires. The pointers are valid until the next
-  // step(). With Access::write the rows may be changed in place, and other workers receive the
-  // difference as an additive update. The rows of a table with an optimizer can only be read.
+  // step() or release_rows(). With Access::write the rows may be changed in place, and other
+  // workers receive the difference as an additive update. The rows of a table that applies an
+  // optimizer to pushed gradients (Table::push()) can only be read.
   virtual void rows(TableId table, std::span<const Key> keys, Access access,
                     std::span<float*> out) = 0;
 

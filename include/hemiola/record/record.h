@@ -11,7 +11,7 @@
 //     print(process.node, process.total()[record::Activity::waiting]);
 //   }
 //
-// All times are seconds since training first began; a resumed run continues the same time axis.
+// Times are seconds since training first began; a resumed run continues the same time axis.
 // docs/reference/record.md describes the file, and diagnosis.h draws conclusions from it.
 #pragma once
 
@@ -71,7 +71,7 @@ struct WorkerUsage {
 struct ProcessUsage {
   double bytes_sent = 0;
   double messages_sent = 0;
-  double cpu_seconds = 0;  // of all threads; 0 in simulations
+  double cpu_seconds = 0;  // of all threads; 0 on a simulated cluster
   // Reads of the rows of parameter tables, by where the row was found.
   double rows_local = 0;    // this node stores it
   double rows_cached = 0;   // a copy was fresh enough
@@ -115,7 +115,7 @@ struct Peer {
   void add(const Peer& other);
 };
 
-// How long the computing took in the steps of a process, without calls of the engine. The totals
+// How long the computing took in the steps of a process, without the time in Hemiola. The totals
 // exclude stalls, and the samples include them.
 struct StepTimes {
   double examples = 0;
@@ -127,7 +127,7 @@ struct StepTimes {
   double optimizer_steps = 0;
   double optimizer_seconds = 0;
   double micro_batches_per_step = 0;  // on all nodes together; the maximum of any step
-  double blocks = 0;                  // the number of blocks of data that were trained on
+  double blocks = 0;                  // how many blocks (parts of the data) were trained on
   double stalls = 0;                  // the number of steps that have stalled
   double longest_stall = 0;
 
@@ -205,8 +205,8 @@ struct RunFacts {
 
   std::string id;  // random; a resumed run keeps it
   std::string job;
-  std::string model;  // the kind of a built-in model; empty for a user's program
-  std::string scheme;
+  std::string model;   // the kind of a built-in model; empty for a user's program
+  std::string scheme;  // how the workers synchronised, such as "ssp(3)"
   bool simulated = false;
   double started_at = 0;    // time 0 in seconds since 1970; 0 in simulations
   uint32_t generation = 0;  // the version of the set of nodes, which grows with each change
