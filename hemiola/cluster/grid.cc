@@ -17,9 +17,9 @@ constexpr double kCriticalFraction = 0.7;
 constexpr uint32_t kLongestBackoff = 8;
 // The cost of moving a row permanently is weighed against its examples in this many passes.
 constexpr double kPassesPerMove = 16;
-// A stripe has enough columns that its worker has a choice, but is so small a part of a pass that
-// the rest can still go to a faster worker.
-constexpr size_t kLeastColumnsInStripe = 8, kLeastStripesInPass = 16;
+// A stripe has enough columns that its worker has a choice. It cannot be taken back if the worker
+// turns out to be slow or the job is stopped, so it is only a small part of a pass.
+constexpr size_t kLeastColumnsInStripe = 3, kLeastStripesInPass = 16;
 
 }  // namespace
 

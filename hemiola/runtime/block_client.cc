@@ -18,7 +18,7 @@ constexpr int64_t kWorkersPerScale = 16;
 constexpr TableId kColumnTable{1};
 // The scheduler knows which columns are free and which are urgent, so it does better than
 // reservations as long as it keeps up. Its work grows with the square of the number of nodes.
-constexpr uint32_t kMostNodesForScheduledColumns = 32;
+constexpr uint32_t kLeastNodesToReserveColumns = 64;
 // A worker chooses among this many columns at the front of its queue.
 constexpr size_t kColumnsToChooseFrom = 16;
 
@@ -28,10 +28,16 @@ bool should_reserve_columns(const BlockPlan& plan, const TableSet& tables) {
   // Under a staleness bound, a worker that holds a column could wait for one that needs it.
   const bool rotates_without_bound =
       tables.size() >= 2 && tables.rotated() && tables.ticks_unheard();
-  if (!rotates_without_bound || tables.place().nodes <= kMostNodesForScheduledColumns) return false;
+  if (!rotates_without_bound || tables.place().nodes < kLeastNodesToReserveColumns) return false;
   if (plan.blocks.empty() || plan.blocks.front().row_group == BlockSpec::kNoGroup) return false;
   const auto [first, last] = std::ranges::minmax(plan.blocks, {}, &BlockSpec::column_group);
-  return last.column_group - first.column_group + 1 == tables.options(kColumnTable).spec.rows;
+  std::vector<uint64_t> examples(tables.options(kColumnTable).spec.rows);  // by column
+  if (last.column_group - first.column_group + 1 != examples.size()) return false;
+  for (const BlockSpec& block : plan.blocks)
+    examples[block.column_group - first.column_group] += block.examples;
+  // All workers would wait their turn at a column that has more than one worker's share of the
+  // examples. The scheduler lets them share it instead.
+  return std::ranges::max(examples) * tables.place().workers() <= plan.examples();
 }
 
 BlockClient::~BlockClient() {

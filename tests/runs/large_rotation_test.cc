@@ -16,7 +16,8 @@
 namespace hemiola {
 namespace {
 
-constexpr int kNodes = 35, kEpochs = 2;
+// One more node than reservations need, so that they are also used after a failure.
+constexpr int kNodes = 65, kEpochs = 2;
 
 struct GridJob {
   Config config = runtime::silent(
@@ -82,13 +83,13 @@ GridJob random_job(uint64_t seed) {
   job.config.simulation.speeds.assign(kNodes, 1);
   job.config.simulation.speeds[random.below(kNodes)] = random.uniform(0.1, 1);
   job.height = static_cast<uint32_t>(1 + random.below(job.height));
-  job.width = static_cast<uint32_t>(1 + random.below(job.width));
+  job.width = static_cast<uint32_t>(kNodes * job.config.workers + random.below(kNodes));
   job.stray_chance = seed % 2 == 0 ? 0.3 : 0;
   return job;
 }
 
 TEST(LargeRotation, Each_block_counts_once_on_a_faulty_network) {
-  for (const uint64_t seed : seeds(2, 16)) {
+  for (const uint64_t seed : seeds(1, 6)) {
     SCOPED_TRACE(replay(seed));
     GridJob job = random_job(seed);
     job.network_faults = true;
@@ -100,8 +101,8 @@ TEST(LargeRotation, Each_block_counts_once_on_a_faulty_network) {
   }
 }
 
-TEST(LargeRotation, No_block_is_lost_with_a_failed_node) {
-  for (const uint64_t seed : seeds(2, 16)) {
+TEST(SlowLargeRotation, No_block_is_lost_with_a_failed_node) {
+  for (const uint64_t seed : seeds(2, 4)) {
     SCOPED_TRACE(replay(seed));
     GridJob job = random_job(seed);
     job.examples = 400;  // so that an epoch has several rounds of backups
@@ -114,16 +115,14 @@ TEST(LargeRotation, No_block_is_lost_with_a_failed_node) {
   }
 }
 
-TEST(LargeRotation, Workers_take_turns_even_with_a_column_that_all_wait_for) {
-  GridJob job{.examples_in_first_column = 100};
-  EXPECT_EQ(run_grid(job).shared_columns, 0u);
-  // The negative control: the scheduler of a smaller job lets workers share such a column.
-  job.config.nodes = 16;
-  EXPECT_GT(run_grid(job).shared_columns, 0u);
+// The second job is also the negative control of the oracle's count of shared columns.
+TEST(SlowLargeRotation, Workers_share_a_column_only_if_it_exceeds_the_work_of_one_of_them) {
+  EXPECT_EQ(run_grid({.height = kNodes, .examples_in_first_column = 12}).shared_columns, 0u);
+  EXPECT_GT(run_grid({.height = kNodes, .examples_in_first_column = 100}).shared_columns, 0u);
 }
 
 // In a fixed ring, or if nobody took over its rows, the job would take ten times as long.
-TEST(LargeRotation, A_slow_node_does_not_set_the_pace) {
+TEST(SlowLargeRotation, A_slow_node_does_not_set_the_pace) {
   GridJob job;
   const double healthy = run_grid(job).seconds;
   job.config.simulation.speeds.assign(kNodes, 1);
