@@ -17,7 +17,7 @@ python="python3-dev python3-venv"
 tests="git libgtest-dev python3-pytest python3-yaml dataset-fashion-mnist etcd-server iproute2
   nftables zstd $python"
 browser="chromium chromium-driver python3-selenium fonts-inter"
-dev="make ccache clang-14 libclang-rt-14-dev clang-format-14 clang-tidy-19 liblinear-tools
+dev="make ccache clang-19 libclang-rt-19-dev clang-format-14 clang-tidy-19 liblinear-tools
   slurm-wlm openmpi-bin webp"
 case "${1:-}" in
   "") ;;
