@@ -43,9 +43,6 @@ Fiber::Fiber(size_t stack_bytes, std::function<void()> body) : body_(std::move(b
   mapping_ = static_cast<std::byte*>(at);
   inside_.stack_bottom = mapping_ + page;
   inside_.stack_bytes = usable;
-#ifdef HEMIOLA_SANITIZE_ADDRESS
-  __asan_unpoison_memory_region(mapping_ + page, usable);  // an earlier stack may have poisoned it
-#endif
 #ifdef HEMIOLA_SANITIZE_THREAD
   inside_.fiber = own_tsan_fiber_ = __tsan_create_fiber(0);
 #endif
@@ -56,6 +53,10 @@ Fiber::~Fiber() {
   HEMIOLA_CHECK(finished_ || !started_);
 #ifdef HEMIOLA_SANITIZE_THREAD
   __tsan_destroy_fiber(own_tsan_fiber_);
+#endif
+#ifdef HEMIOLA_SANITIZE_ADDRESS
+  // The outermost frames never return. Their poison would remain for whatever is mapped here next.
+  __asan_unpoison_memory_region(mapping_, mapping_bytes_);
 #endif
   munmap(mapping_, mapping_bytes_);
 }
