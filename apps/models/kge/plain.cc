@@ -204,9 +204,13 @@ void update(float* row, float* g, const KgeUpdate& step) {
   }
   if (step.adagrad && step.by_row) row[n] += squares / static_cast<float>(n);
   for (size_t c = 0; c < n; ++c) {
-    if (step.adagrad && !step.by_row) row[n + c] += g[c] * g[c];
+    if (!step.adagrad) {
+      row[c] -= step.rate * g[c];
+      continue;
+    }
+    if (!step.by_row) row[n + c] += g[c] * g[c];
     const float sum = step.by_row ? row[n] : row[n + c];
-    row[c] -= step.adagrad ? step.rate * g[c] / std::sqrt(sum + 1e-20f) : step.rate * g[c];
+    row[c] -= step.rate * g[c] / std::sqrt(sum + 1e-20f);
   }
 }
 
