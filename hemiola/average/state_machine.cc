@@ -291,6 +291,7 @@ void AverageStateMachine::begin_mean_in_place(Outbox& out) {
 }
 
 void AverageStateMachine::end_mean_in_place(Outbox& out) {
+  replicas_.on_model_received();
   if (strategy_) {
     strategy_->continue_from_mean();
   } else {

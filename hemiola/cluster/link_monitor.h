@@ -56,7 +56,7 @@ class LinkMonitor {
   void begin_round(uint64_t heartbeat, bool recovered, Instant now);
   void end_roll_call();
   // Chooses who stays, or returns nullopt if it is too early. `own` is from review(). `has_state`
-  // says that this node has trained, or that training has not begun. REQUIRES: holds_roll_call().
+  // says that this node has the model, or that training has not begun. REQUIRES: holds_roll_call().
   std::optional<Survivors> decide(const LinkReport& own, bool has_state, Instant now);
   // Why each of the removed nodes is removed, for the log.
   std::map<NodeId, std::string> reasons_for(const Survivors& survivors,

@@ -7,8 +7,9 @@ namespace {
 
 using LossCause = MemberLinks::Cause;
 
-// Long enough for a majority to notice the silence of this side and to store its own proposal.
-constexpr Duration kMinorityWait = seconds(3);
+// Long enough for the other side of a partition to notice the silence of this side and to store its
+// own proposal.
+constexpr Duration kWaitForOtherSide = seconds(3);
 // A pause costs less than lost rows, so a node and the holder of its backups get more time.
 constexpr Duration kWaitBeforeLosingRows = seconds(10);
 
@@ -76,7 +77,7 @@ std::optional<Survivors> RollCall::decide(const LinkReport& own, bool has_state,
       options_.sabotage != ClusterSabotage::never_opens_all) {
     return std::nullopt;
   }
-  if (now - changed_ < time_to_wait(survivors, *known)) return std::nullopt;
+  if (now - changed_ < time_to_wait(survivors, *known, has_state)) return std::nullopt;
   return survivors;
 }
 
@@ -120,15 +121,18 @@ void RollCall::note_failed_links(const Connectivity& known, Instant now) {
   failed_links_ = std::move(failed);
 }
 
-Duration RollCall::time_to_wait(const Survivors& survivors, const Connectivity& known) const {
+Duration RollCall::time_to_wait(const Survivors& survivors, const Connectivity& known,
+                                bool has_state) const {
   const size_t not_replaced = std::ranges::count_if(membership_.members, [&](const Member& m) {
     return !was_lost_by(links_, m.node, LossCause::replaced);
   });
   if (options_.sabotage == ClusterSabotage::ignores_quorum) return {};
   const bool others_could_propose = options_.membership_storage == MembershipStorage::store;
   if (others_could_propose && survivors.has_quorum()) {
-    const Duration wait = (survivors.waiting_may_save_rows ? kWaitBeforeLosingRows : Duration{}) +
-                          (2 * survivors.staying < not_replaced ? kMinorityWait : Duration{});
+    Duration wait;
+    if (survivors.waiting_may_save_rows) wait = wait + kWaitBeforeLosingRows;
+    if (2 * survivors.staying < not_replaced) wait = wait + kWaitForOtherSide;
+    if (!has_state) wait = wait + kWaitForOtherSide;
     if (wait > Duration{}) return wait;
   }
   const bool seen_here = std::ranges::all_of(survivors.removed, [&](NodeId node) {

@@ -25,6 +25,8 @@
 //    be running. Members that closed or refused their connections count as not running, but a
 //    firewall can forge that. A side whose quorum depends on that therefore waits longer, so that
 //    the true majority can propose its membership first.
+//  - A caller that has just joined and does not have the model yet waits longer too, so that a node
+//    that has the model can propose first. Otherwise it might remove the model's only holder.
 #pragma once
 
 #include <optional>
@@ -48,15 +50,16 @@ class RollCall {
   void take_answer(NodeId from, uint64_t heartbeat);
 
   // Returns nullopt if it is too early to decide. The result may lack a quorum. `own` is the
-  // caller's present report. `has_state`: the caller has taken part in training and so has the
-  // job's state, or training has not begun.
+  // caller's present report. `has_state`: the caller has the model and the record of finished
+  // work, or training has not begun.
   std::optional<Survivors> decide(const LinkReport& own, bool has_state, Instant now);
 
  private:
   // Combines the reports of all members; nullopt if that is not possible yet.
   std::optional<Connectivity> gather(const LinkReport& own, bool has_state) const;
   void note_failed_links(const Connectivity& known, Instant now);
-  Duration time_to_wait(const Survivors& survivors, const Connectivity& known) const;
+  Duration time_to_wait(const Survivors& survivors, const Connectivity& known,
+                        bool has_state) const;
 
   const ClusterOptions& options_;
   const Membership& membership_;

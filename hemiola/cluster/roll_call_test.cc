@@ -27,7 +27,7 @@ class RollCallTest : public testing::Test {
   }
   std::string result(Duration after = {}) {
     now_ = now_ + after;
-    const auto survivors = roll_call_.decide(links_.report(membership_, now_), true, now_);
+    const auto survivors = roll_call_.decide(links_.report(membership_, now_), has_state_, now_);
     if (!survivors) return "undecided";
     if (!survivors->has_quorum()) return "no quorum";
     std::string text = "without";
@@ -42,6 +42,7 @@ class RollCallTest : public testing::Test {
   RollCall roll_call_{options_, membership_, links_};
   Instant now_;
   uint64_t heartbeat_ = 0;
+  bool has_state_ = true;
 };
 
 TEST_F(RollCallTest, A_crashed_node_is_removed_as_soon_as_all_others_confirm_it) {
@@ -57,6 +58,15 @@ TEST_F(RollCallTest, A_node_that_others_still_reach_is_removed_only_after_a_whil
   answer(1, {}), answer(2, {});
   EXPECT_EQ(result(), "undecided");
   EXPECT_EQ(result(options_.link_patience), "without 3");
+}
+
+TEST_F(RollCallTest, A_node_without_the_model_gives_the_others_time_to_propose_first) {
+  has_state_ = false;
+  lose(3, Cause::silent);
+  answer(1, {3}), answer(2, {3});
+  EXPECT_EQ(result(), "undecided");
+  EXPECT_EQ(result(seconds(2)), "undecided");
+  EXPECT_EQ(result(seconds(1)), "without 3");
 }
 
 TEST_F(RollCallTest, Answers_from_before_the_latest_loss_do_not_count) {

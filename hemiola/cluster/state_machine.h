@@ -40,6 +40,7 @@
 // WorkerCalls and SumTree.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -93,6 +94,9 @@ class ClusterStateMachine : public StateMachine {
   bool is_shutting_down() const { return coordinates() && coordinator_->is_shutting_down(); }
   // While this is set on the leader, nodes that ask to leave have to wait.
   void defer_departures(bool defers) { defers_departures_ = defers; }
+  // Sets how to find out whether this node has joined a running job and still waits for the model.
+  // Such a node lets the others decide first who is removed (roll_call.h).
+  void set_model_check(std::function<bool()> lacks_model) { lacks_model_ = std::move(lacks_model); }
   // Sets the record of finished work from which the job resumes. Call it before the first event,
   // or, if the node has other state machines that must become ready
   // (ClusterOptions::state_machines), from the hook that recreates them for a new membership
@@ -241,6 +245,7 @@ class ClusterStateMachine : public StateMachine {
   std::optional<BlockedJob> blocked_job_;
   std::optional<LeaveAsked> leave_request_;
   bool defers_departures_ = false;
+  std::function<bool()> lacks_model_ = [] { return false; };
   std::optional<PendingFailure> load_failure_;      // not yet reported, for lack of a connection
   std::optional<PendingFailure> reported_failure_;  // awaits the leader's answer
 };

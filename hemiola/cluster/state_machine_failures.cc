@@ -82,7 +82,7 @@ void ClusterStateMachine::review_links(Instant now, Outbox& out) {
     if (coordinates()) coordinator_->hold_membership();
     send_heartbeats(now, out);
   }
-  const bool has_state = !membership_.begun || calls_.knows_of_work();
+  const bool has_state = !membership_.begun || (calls_.knows_of_work() && !lacks_model_());
   if (const auto survivors = link_monitor_.decide(review.own, has_state, now)) {
     act_on_roll_call(*survivors, review.own, now, out);
   }

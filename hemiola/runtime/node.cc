@@ -126,6 +126,7 @@ void Node::attach(NodeCore& core, ClusterStateMachine& cluster, Attachment attac
   if (knows_run) enter_folder();
   open_run(attachment_.comes_later);
   if (resumed_ && !attachment_.comes_later) state_->preload(*resumed_);
+  cluster.set_model_check([this] { return state_->lacks_model(); });
   core.on_renew([this, &core, &cluster](const Membership& now) { renew(core, cluster, now); });
   if (self_.value != 0 || attachment_.comes_later) return;
   if (const std::string& text = declared().description().text; !text.empty()) {

@@ -145,6 +145,10 @@ void NodeState::renew(NodeCore& core, const Membership& membership, const Storag
   generation_->concluded = concluded_;
 }
 
+bool NodeState::lacks_model() const {
+  return steps_ ? !steps_->has_model : replicas_ && replicas_->lacks_model();
+}
+
 void NodeState::make_replicas(NodeCore& core, const Membership& membership,
                               const Resumed* resumed) {
   const bool first = !membership.begun, untouched = membership_.members.empty();
@@ -154,7 +158,7 @@ void NodeState::make_replicas(NodeCore& core, const Membership& membership,
     replicas_ = std::make_unique<ReplicaSet>(declared_.specs(), place, replicas_->options());
   }
   replicas_->move_to(place);
-  if (!first && untouched) replicas_->set_lacks_model(true);
+  if (!first && untouched) replicas_->on_joining_running_job();
   auto machine = std::make_unique<AverageStateMachine>(*replicas_, !first);
   if (first && resumed && is_borrowed) load_borrowed_replicas(*resumed);
   if (first && resumed && !is_borrowed) {

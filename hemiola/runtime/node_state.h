@@ -53,6 +53,9 @@ class NodeState {
 
   // nullptr before the first membership, and in a node that is leaving.
   NodeGeneration* generation() const { return generation_.get(); }
+  // Whether this node has joined a running job and still waits for its own copy of the model. A
+  // model in tables needs no such copy.
+  bool lacks_model() const;
   // Whether the run's results have been written. REQUIRES: no worker runs.
   Concluded concluded() const { return generation_ ? generation_->concluded : concluded_; }
 

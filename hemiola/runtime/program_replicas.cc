@@ -35,7 +35,7 @@ void ProgramReplicas::start(WorkerGeneration& generation) {
   if (!declared_.borrows_replicas() || declared_.exact_steps()) return;
   if (!before_replay_.empty()) return;  // an earlier attempt has got the model
   // The node may have seen several generations by now, but no mean without this worker.
-  has_model_ = !generation.node.borrowed_replicas->lacks_model();
+  has_model_ = !generation.node.borrowed_replicas->joined_running_job();
   hash_after_mean_ = hash();
   position_.after_replay = [this] { undo_replayed_changes(); };
   if (has_model_ && generation.catching_up()) return remember_until(generation.log().pass());

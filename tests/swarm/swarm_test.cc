@@ -148,6 +148,16 @@ TEST(Swarm, Small_jobs_are_done_right_with_the_heartbeats_of_a_large_job) {
   }
 }
 
+// A node joins the last node of a job, and their link stalls before the model has crossed it. Each
+// is half of the members, so either could remove the other.
+TEST(Swarm, A_new_node_does_not_remove_the_only_node_that_has_the_model) {
+  Yard yard;
+  const Outcome outcome = yard.run(random_trial(1507));
+  EXPECT_EQ(outcome.wrong, "");
+  EXPECT_TRUE(outcome.fenced_nodes.contains(NodeId{0}));  // the new node
+  EXPECT_FALSE(outcome.lost);
+}
+
 TEST(SlowSwarm, A_large_job_is_done_right_whatever_happens_to_its_nodes) {
   Yard yard;
   const auto nodes = flag("--nodes=");

@@ -159,7 +159,10 @@ class ReplicaSet {
   void move_to(Place place) { place_ = place; }
   // Whether this node has joined a running job and has not yet received the mean of the others.
   bool lacks_model() const { return lacks_model_; }
-  void set_lacks_model(bool lacks) { lacks_model_ = lacks; }
+  void on_model_received() { lacks_model_ = false; }
+  // Whether this node has joined a running job. This stays true when the mean has arrived.
+  bool joined_running_job() const { return joined_running_job_; }
+  void on_joining_running_job() { joined_running_job_ = lacks_model_ = true; }
 
   // With compression, workers send differences from values that both ends know
   // (schemes/link_copies.h). These are the first such values: the initial model, or the mean at the
@@ -194,6 +197,7 @@ class ReplicaSet {
   std::vector<std::unique_ptr<Replica>> replicas_;
   std::vector<float> common_start_;  // kept only where a codec needs it
   std::vector<float> momentum_;
+  bool joined_running_job_ = false;
   bool lacks_model_ = false;
   Arena<float> mean_;
 };

@@ -55,7 +55,7 @@ bool MeanAtStart::begin(Outbox& out) {
 
 void MeanAtStart::give_to_replicas() {
   const bool takes_mean = all_alike_ || replicas_.lacks_model();
-  replicas_.set_lacks_model(false);
+  replicas_.on_model_received();
   if (averages_momentum()) replicas_.set_momentum(std::span(sum_).subspan(values()));
   if (!takes_mean && !keeps_mean()) return;
   const double staying = keeps_mean() ? std::round(sum_.back() * reduction_.weight()) : 0;

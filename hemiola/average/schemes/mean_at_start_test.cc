@@ -104,7 +104,7 @@ TEST_F(MeanAtStartTest, Replicas_that_are_all_alike_become_the_mean_of_all) {
 
 TEST_F(MeanAtStartTest, Momentum_continues_and_is_the_same_on_all_nodes_also_on_one_that_comes) {
   make("outer(2)", 3, 1);
-  sets_[1]->set_lacks_model(true);
+  sets_[1]->on_joining_running_job();
   for (const uint32_t n : {0u, 2u, 3u}) sets_[n]->set_momentum(std::vector<float>(6, 4.0f));
   run();
   EXPECT_FLOAT_EQ(mean_, 17.1666667);  // of 0, 1, 20, 21, 30 and 31
@@ -116,7 +116,7 @@ TEST_F(MeanAtStartTest, Momentum_continues_and_is_the_same_on_all_nodes_also_on_
 
 TEST_F(MeanAtStartTest, A_node_that_comes_while_another_leaves_begins_with_the_mean) {
   make("gossip", 2, 1);
-  sets_[1]->set_lacks_model(true);  // so it does not count in the mean
+  sets_[1]->on_joining_running_job();  // so it does not count in the mean
   run();
   EXPECT_FLOAT_EQ(mean_, 10.5);  // of 0, 1, 20 and 21
   EXPECT_FLOAT_EQ(values(1, 0)[0], 10.5);
