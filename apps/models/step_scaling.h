@@ -8,6 +8,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -24,6 +25,8 @@ struct Parallelism {
   bool outer = false;   // outer(H): an outer optimiser extrapolates the change of the mean
   uint32_t rotating_nodes = 1;  // under the scheme `rotate`: the number of nodes
   bool scales = true;           // train.scaling; if false, the settings are used as they are
+  // The user's learning rate, which apply_step_scaling() keeps here for error messages.
+  std::optional<float> unscaled_rate = {};
 };
 
 // The steps of one worker.
@@ -61,6 +64,7 @@ template <class Options>
 std::string apply_step_scaling(Options& o, const StepScaling& scaling) {
   const std::string text = step_scaling_text(o.parallelism, o.batch, scaling);
   o.batch = scaling.batch;
+  o.parallelism.unscaled_rate = o.rate;
   o.rate *= scaling.rate;
   return text;
 }

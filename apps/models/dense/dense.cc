@@ -9,6 +9,7 @@
 #include "hemiola/core/random.h"
 #include "hemiola/kernels/vec.h"
 #include "models/dense/net.h"
+#include "models/divergence.h"
 
 namespace hemiola {
 namespace {
@@ -195,12 +196,7 @@ LossSum DenseTask::train(const Work& work, Parameters& params) const {
     }
     params.step(n);
   }
-  if (!std::isfinite(loss)) {
-    throw Error(fmt::format("dense: the loss is not a finite number in epoch {}: training "
-                            "diverged; lower train.learning_rate (it is {:f})",
-                            work.epoch + 1, options_.rate),
-                ErrorCode::diverged);
-  }
+  require_finite_loss(loss, "dense", work.epoch, options_.rate, options_.parallelism);
   return {loss, static_cast<double>(end - begin)};
 }
 

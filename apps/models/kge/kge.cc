@@ -8,6 +8,7 @@
 
 #include "hemiola/core/check.h"
 #include "hemiola/kernels/vec.h"
+#include "models/divergence.h"
 #include "models/kge/batch_cursor.h"
 #include "models/kge/known_triples.h"
 #include "models/kge/own.h"
@@ -256,12 +257,7 @@ LossSum KgeTask::train(const Work& work, Parameters& params) const {
     params.step(batch.triples.size());
     loss.examples += static_cast<double>(batch.triples.size());
   }
-  if (!std::isfinite(loss.sum)) {
-    throw Error(fmt::format("kge: the loss is not a finite number in epoch {}: training diverged; "
-                            "lower train.learning_rate (it is {:f})",
-                            work.epoch + 1, options_.rate),
-                ErrorCode::diverged);
-  }
+  require_finite_loss(loss.sum, "kge", work.epoch, options_.rate, options_.parallelism);
   return loss;
 }
 

@@ -10,6 +10,7 @@
 #include "hemiola/core/check.h"
 #include "hemiola/core/random.h"
 #include "hemiola/kernels/vec.h"
+#include "models/divergence.h"
 #include "models/linear/pass.h"
 #include "models/linear/quality.h"
 #include "models/linear/together.h"
@@ -200,13 +201,8 @@ LossSum LinearTask::train(const Work& work, Parameters& params) const {
   }
   const auto examples = examples_of(block, epoch);
   const double sum = train_batches(examples, step_for(work), params);
-  if (!std::isfinite(sum)) {
-    throw Error(
-        fmt::format("linear: the loss is not a finite number in epoch {}: training diverged; lower "
-                    "train.learning_rate (it is {:f}) or scale the values of the data down",
-                    epoch + 1, options_.rate),
-        ErrorCode::diverged);
-  }
+  require_finite_loss(sum, "linear", epoch, options_.rate, options_.parallelism,
+                      " or scale the values of the data down");
   return {sum, static_cast<double>(examples.size())};
 }
 

@@ -10,6 +10,7 @@
 
 #include "hemiola/core/check.h"
 #include "hemiola/kernels/vec.h"
+#include "models/divergence.h"
 #include "models/user_items.h"
 
 namespace hemiola {
@@ -314,12 +315,7 @@ LossSum MfTask::train(const Work& work, Parameters& params) const {
   const double sum = rotates() ? train_rotating(work, step, params)
                      : direct  ? train_direct(block, step, *direct, params)
                                : train_fetched(block, step, params);
-  if (!std::isfinite(sum)) {
-    throw Error(fmt::format("mf: the loss is not a finite number in epoch {}: training diverged; "
-                            "lower train.learning_rate (it is {:f})",
-                            epoch + 1, options_.rate),
-                ErrorCode::diverged);
-  }
+  require_finite_loss(sum, "mf", epoch, options_.rate, options_.parallelism);
   return {squared_units(sum), static_cast<double>(cut_.block(block).size())};
 }
 

@@ -277,6 +277,22 @@ TEST(Mf, A_rate_that_makes_training_diverge_is_named) {
   EXPECT_NE(what.find("lower train.learning_rate (it is 50"), std::string::npos) << what;
 }
 
+TEST(Mf, The_error_for_divergence_states_the_rate_as_it_was_set_and_as_it_was_scaled) {
+  const Made train = planted(2'000, 20, 20, 10);
+  MfOptions options;
+  options.optimizer = Optimizer::sgd;
+  options.rate = 12.5;
+  options.parallelism = {.workers = 4, .averages = true};
+  const MfTask task({train.spans(), {}, 20, 20}, options);
+  LocalTables tables(task.tables(), false);
+  LocalParameters params(tables);
+  const std::string what = what_of([&] {
+    for (uint32_t e = 0; e < 10; ++e) epoch_of(task, e, params);
+  });
+  EXPECT_NE(what.find("(it is 12.5, which is scaled to 50 for 4 workers)"), std::string::npos)
+      << what;
+}
+
 TEST(Mf, Data_and_settings_that_cannot_be_are_errors_with_names) {
   Made train = planted(10, 5, 5, 11);
   const auto make = [&](MfOptions options, uint32_t users) {

@@ -8,6 +8,7 @@
 
 #include "hemiola/core/check.h"
 #include "hemiola/kernels/vec.h"
+#include "models/divergence.h"
 #include "models/word2vec/pass.h"
 
 namespace hemiola {
@@ -180,12 +181,7 @@ LossSum Word2VecTask::train(const Work& work, Parameters& params) const {
     loss += pass.train(rate_at(work.epoch, place));
     params.step(std::min<uint64_t>(options_.batch, end - place));
   }
-  if (!std::isfinite(loss)) {
-    throw Error(fmt::format("word2vec: the loss is not a finite number in epoch {}: training "
-                            "diverged; lower train.learning_rate (it is {:f})",
-                            work.epoch + 1, options_.rate),
-                ErrorCode::diverged);
-  }
+  require_finite_loss(loss, "word2vec", work.epoch, options_.rate, options_.parallelism);
   return {loss, static_cast<double>(end - begin)};
 }
 
