@@ -161,7 +161,7 @@ TEST(Swarm, A_new_node_does_not_remove_the_only_node_that_has_the_model) {
 TEST(SlowSwarm, A_large_job_is_done_right_whatever_happens_to_its_nodes) {
   Yard yard;
   const auto nodes = flag("--nodes=");
-  const Seeds todo = seeds(2, 5);
+  const Seeds todo = seeds(2, 7);
   for (const uint64_t seed : todo) {
     Trial trial = random_trial(seed, nodes ? static_cast<uint32_t>(std::atoi(nodes->data())) : 64);
     trial.aloud = todo.size() == 1;

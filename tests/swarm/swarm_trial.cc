@@ -238,11 +238,14 @@ Job job_of(const Trial& trial) {
   JobText text;
   const auto set = [&](const std::string& s) { text.set(s); };
   if (trial.model == "mf") {
-    for (const char* s :
-         {"data.examples=800", "data.users=30", "data.items=20", "data.rank=2", "data.noise=0.1",
-          "model.dim=2", "train.batch_size=16", "train.learning_rate=0.15"}) {
+    for (const char* s : {"data.examples=800", "data.users=30", "data.items=20", "data.rank=2",
+                          "data.noise=0.1", "model.dim=2", "train.batch_size=16"}) {
       set(s);
     }
+    // Under averaging, n workers use sqrt(n) times this rate. With 64 of them, 0.15 would become a
+    // rate at which this model diverges even on one node.
+    const bool is_scaled_much = trial.averages() && trial.nodes > 16;
+    set(is_scaled_much ? "train.learning_rate=0.05" : "train.learning_rate=0.15");
   } else if (trial.model == "linear") {
     for (const char* s : {"model.kind=linear", "data.generator=sparse", "data.features=60",
                           "data.nonzeros=5", "data.noise=0", "data.signal=3"}) {
