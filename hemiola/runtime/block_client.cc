@@ -115,7 +115,7 @@ std::optional<Work> BlockClient::next_in_order() {
 std::optional<Work> BlockClient::next_in_reserved_column() {
   if (blocks_in_column_ == 0) {
     if (in_flight_ && call_.is_done()) receive();
-    if (queue_.empty()) state_.client()->reserve_next(kColumnTable, {});
+    if (queue_.empty()) state_.client()->release_reservation(kColumnTable);
     while (queue_.empty() && last_answer_ > 0) {
       if (!in_flight_) request();
       receive();
@@ -139,7 +139,7 @@ void BlockClient::reserve_column() {
     if (wanted.size() == kColumnsToChooseFrom) break;
     wanted.push_back(column);
   }
-  const Key granted = state_.client()->reserve_next(kColumnTable, wanted).value();
+  const Key granted = state_.client()->reserve_next(kColumnTable, wanted);
   const auto others = std::stable_partition(
       queue_.begin(), end, [&](uint32_t block) { return column_of(block) == granted; });
   blocks_in_column_ = static_cast<size_t>(others - queue_.begin());

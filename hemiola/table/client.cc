@@ -191,7 +191,13 @@ void Client::intend(std::span<const Use> uses, Clock first, Clock last) {
   calls_->post(call, clock_);
 }
 
-std::optional<Key> Client::reserve_next(TableId table, std::span<const Key> wanted) {
+Key Client::reserve_next(TableId table, std::span<const Key> wanted) {
+  return change_reservation(table, wanted).value();
+}
+
+void Client::release_reservation(TableId table) { change_reservation(table, {}); }
+
+std::optional<Key> Client::change_reservation(TableId table, std::span<const Key> wanted) {
   release_rows();
   table::ReserveCall call;
   call.table = table;

@@ -115,10 +115,12 @@ class Client final : public SampledRows {
 
   // Takes turns with other workers at the partitions of a rotated table (rotation/reservations.h).
   // Releases the partition that the last call has returned, waits until one of `wanted` is this
-  // worker's, and returns it. If `wanted` is empty, it only releases.
-  // REQUIRES: a partition stays in `wanted`, in all later calls, until it has been returned.
-  // Between these calls the worker does not wait for other workers.
-  std::optional<Key> reserve_next(TableId table, std::span<const Key> wanted);
+  // worker's, and returns it.
+  // REQUIRES: `wanted` is not empty, and a partition stays in it, in all later calls, until it has
+  // been returned. Between these calls the worker does not wait for other workers.
+  Key reserve_next(TableId table, std::span<const Key> wanted);
+  // Releases the partition that reserve_next() has returned, if any, without taking another.
+  void release_reservation(TableId table);
 
   // Whether the row would be reached without waiting.
   bool here(TableId table, Key key) const;
@@ -158,6 +160,7 @@ class Client final : public SampledRows {
   const std::vector<TableStats>& stats() const { return stats_; }
 
  private:
+  std::optional<Key> change_reservation(TableId table, std::span<const Key> wanted);
   table::TableAccess& access(TableId table, std::span<const Key> keys) const;
   table::ReadTime read_time(TableId table) const;
   // Waits for `fetches_`, and for those that follow them.

@@ -84,7 +84,7 @@ GridJob random_job(uint64_t seed) {
   job.config.simulation.speeds[random.below(kNodes)] = random.uniform(0.1, 1);
   job.height = static_cast<uint32_t>(1 + random.below(job.height));
   job.width = static_cast<uint32_t>(kNodes * job.config.workers + random.below(kNodes));
-  job.stray_chance = seed % 2 == 0 ? 0.3 : 0;
+  job.stray_chance = seed % 2 == 1 ? 0.3 : 0;
   return job;
 }
 

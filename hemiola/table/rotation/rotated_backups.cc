@@ -16,6 +16,8 @@ constexpr size_t kMostArrivedBytes = size_t{8} << 20;
 // An announcement lets other nodes drop their older copies, and spares them their own backups of
 // these. In larger jobs that is worth its messages only for a partition's newest version.
 constexpr uint32_t kMostNodesToAnnounceAll = 32;
+// Gives the new owner of a passed-on partition time to back up a later version, which makes this
+// node's backup unnecessary.
 constexpr Duration kQuietBackupDelay = milliseconds(20);
 
 }  // namespace

@@ -221,6 +221,7 @@ void Rotation::on_request(const PartitionRequest& request) {
   } else if (request.origin != context_.place.self) {
     give(request.partition, request.origin);
   } else {
+    // This node's own request has come back, because the partition has arrived in another way.
     overtaken_requests_.erase(request.partition);
     whereabouts_[request.partition].requested = false;
   }
