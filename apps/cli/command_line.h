@@ -1,5 +1,6 @@
 // Parses the arguments of the program `hemiola` into a Command: which subcommand to run, for which
-// job, and with which options. Parsing has no side effects; program.cc carries the command out.
+// training job, and with which options. Parsing has no side effects; program.cc carries the command
+// out.
 #pragma once
 
 #include <optional>
@@ -24,23 +25,23 @@ namespace hemiola {
 // starts a training node, the wrapper that runs a node on another host, and the server that stores
 // the list of a job's nodes.
 enum class Verb : uint8_t {
-  train,
-  run,
-  sim,
-  tune,
-  options,
-  data,
-  export_model,
-  predict,
+  train,         // trains a built-in model
+  run,           // starts the user's own training program on each node
+  sim,           // simulates a job, or predicts how an earlier run would do on other machines
+  tune,          // searches for better hyperparameters
+  options,       // lists a job's settings
+  data,          // writes an example data set
+  export_model,  // converts a saved model to another format
+  predict,       // queries a saved model
   join,
   leave,
   node,
   remote_wrapper,
   serve_membership,
-  inspect,
-  report,
-  compare,
-  runs
+  inspect,  // verifies and describes a run's checkpoints and model
+  report,   // shows what happened in a run, as a web page
+  compare,  // compares several runs on one web page
+  runs      // lists or deletes the stored runs (executions of jobs)
 };
 
 // For Verb::join and Verb::leave, which add nodes to a running job and remove them: how many nodes,
@@ -52,17 +53,19 @@ struct NodesOptions {
 
 struct Command {
   Verb verb{};
-  std::string job_file;
-  std::string job_name;                // for Verb::join and Verb::leave, instead of a job file
-  std::string model;                   // for Verb::options; empty: all models
+  std::string job_file;  // the path of the file with the job's settings
+  std::string job_name;  // for Verb::join and Verb::leave, instead of a job file
+  // For Verb::options: the built-in model whose settings are listed. Empty means all models.
+  std::string model;
   bool all_options = false;            // for Verb::options: also the uncommon settings
-  std::vector<std::string> overrides;  // "key=value"
-  // The run's folder, the checkpoint to resume, what to print and write, injected faults and the
-  // simulator's settings. The simulated computing time per example, ns_per_example, is 0 unless the
-  // user has given it.
+  std::vector<std::string> overrides;  // "key=value"; they replace settings of the job file
+  // The folder for the run's output, the checkpoint to resume, what to print and write, injected
+  // faults and the simulator's settings. The simulated computing time per example, ns_per_example,
+  // is 0 unless the user has given it.
   Config config{.simulation = {.ns_per_example = 0}};
-  // For Verb::sim with a recorded run in place of a job: what is to differ from that run, and the
-  // flags that the user has given although they apply only to jobs.
+  // Verb::sim may be given an earlier run in place of a job, and then predicts from that run's
+  // measured times. `question` says what is to differ from that run. `job_only_flags` lists the
+  // flags that the user has given although they apply only to jobs; they cause an error.
   whatif::Question question;
   std::vector<std::string> job_only_flags;
   Duration tuning_time = seconds(600);  // how long `tune` searches for good settings
@@ -71,12 +74,12 @@ struct Command {
   // one.
   LaunchOptions launching;
   NodesOptions nodes;
-  DataSetOptions data;
+  DataSetOptions data;  // for Verb::data
   ExportOptions exporting;
   PredictOptions predicting;
   InspectOptions inspecting;
-  RunsOptions listing;
-  ReportOptions reporting;
+  RunsOptions listing;       // for Verb::runs
+  ReportOptions reporting;   // for Verb::report and Verb::compare
   std::string store_socket;  // for Verb::serve_membership: the path of the socket
 };
 

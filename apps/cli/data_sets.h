@@ -1,4 +1,5 @@
-// `hemiola data NAME`: writes example data sets, generated or converted from Debian packages.
+// The command `hemiola data NAME`, which writes an example data set. Some sets are synthetic, and
+// the others are converted from the files of an installed Debian package.
 #pragma once
 
 #include <cstdint>
@@ -16,8 +17,9 @@ struct DataSetOptions {
   double examples = 1e6;  // how many to generate; only for generated sets
 };
 
-// Writes the data set to its folder and returns a description. Throws Error for an unknown name
-// (and suggests the most similar one), or if the files to convert are not installed.
+// Writes the data set to its folder and returns a text that tells the user what was written. Throws
+// Error for an unknown name (and suggests the most similar one), or if the files to convert are not
+// installed.
 std::string make_data_set(const DataSetOptions& options);
 
 }  // namespace hemiola

@@ -9,12 +9,15 @@ namespace hemiola {
 struct ExportOptions {
   std::string folder;  // the output folder of a training run, or the model's folder in it
   std::string format;  // npy, csv, word2vec, word2vec-binary or safetensors
-  std::string table;   // empty: all tables; for word2vec formats only the first
-  // The file to write, or a folder if there are several. If empty, `export` in the run's folder.
+  // The name of the table to export. If it is empty, all tables are exported, or in the word2vec
+  // formats only the first.
+  std::string table;
+  // The file to write, or a folder if there are several files. If it is empty, they go to the
+  // subfolder `export` of the run's output folder.
   std::string out;
 };
 
-// Writes a line to `out` for each file. Throws Error.
+// Writes the files, and prints a line about each to the stream `out`. Throws Error.
 void export_model(const ExportOptions& options, std::ostream& out);
 
 }  // namespace hemiola

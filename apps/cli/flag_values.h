@@ -1,4 +1,7 @@
 // Parses the values of command-line flags that have units or several parts.
+//
+// In all functions, `text` is the value and `flag` is the name of the flag, such as "--time". They
+// throw an Error that names the flag if the value is invalid.
 #pragma once
 
 #include <cstdint>
@@ -9,7 +12,7 @@
 
 namespace hemiola {
 
-// "50us", "1.5ms", "2s", "40ns". Throws Error that names the flag.
+// A short duration: "50us", "1.5ms", "2s", "40ns".
 Duration parse_duration(const std::string& text, const std::string& flag);
 // A longer duration, in seconds, minutes or hours: "30s", "10m", "2h".
 Duration parse_wait(const std::string& text, const std::string& flag);
@@ -17,11 +20,12 @@ Duration parse_wait(const std::string& text, const std::string& flag);
 double parse_nanoseconds(const std::string& text, const std::string& flag);
 // Returns bytes per second. Reads bits ("10Gbit", "100Mbit") and bytes ("1.25GB").
 double parse_bandwidth(const std::string& text, const std::string& flag);
-// Where to inject an exception. "2:100" is node 2 in step 100; steps are counted from 1.
+// Where to inject an exception, to test fault tolerance. "2:100" is node 2 in training step 100;
+// steps are counted from 1.
 std::pair<uint32_t, uint64_t> parse_throw(const std::string& text, const std::string& flag);
-// "3:2s": node 3, after 2 seconds.
+// The node and the time of an injected event, as for --kill. "3:2s" is node 3, after 2 seconds.
 std::pair<uint32_t, Duration> parse_node_time(const std::string& text, const std::string& flag);
-// "3:6x" or "3:6": node 3 is 6 times slower.
+// A node to slow down artificially, and the factor. "3:6x" or "3:6" makes node 3 six times slower.
 std::pair<uint32_t, double> parse_slow_node(const std::string& text, const std::string& flag);
 
 }  // namespace hemiola

@@ -1,4 +1,5 @@
-// `hemiola inspect`: describes the checkpoints and the saved model in a training run's folder.
+// `hemiola inspect`: describes the checkpoints and the saved model in the directory to which a
+// training run has written its results.
 #pragma once
 
 #include <iosfwd>

@@ -10,8 +10,9 @@
 
 namespace hemiola {
 
-// Returns the exit status: 1 if some lines of the input could not be answered. Those are reported
-// to `errors`, and the others are answered. Throws Error for all other mistakes.
+// Writes the answers to `out`. If `options` ask for it, the queries are read from `in`, one per
+// line. Returns the exit status: 1 if some lines of the input could not be answered. Those are
+// reported to `errors`, and the others are answered. Throws Error for all other mistakes.
 int predict(const PredictOptions& options, std::istream& in, std::ostream& out,
             std::ostream& errors);
 

@@ -1,5 +1,6 @@
 // Finds the computing time per example for `hemiola sim JOB`, which the simulator needs to advance
-// virtual time. It comes from the record of an earlier real run of the same job.
+// virtual time. It comes from the step times that an earlier real (not simulated) run of a similar
+// job has saved in its output folder.
 #pragma once
 
 #include <optional>
@@ -14,9 +15,11 @@ struct RecordedCost {
   std::string run;  // the folder of the run that has measured it
 };
 
-// Looks in `runs` for the newest real run with the same model, optimizer and kind of data. Looking
-// up rows costs more than indexing an array, so it must also have had one node if the job has one,
-// and several if the job has several.
+// Looks in the folder `runs` for the newest real run with the same model settings, optimizer and
+// source of training data as `job`. That run must also have had one node if the job has one, and
+// several if the job has several. This is because a single node keeps the model's parameters in a
+// plain array, whereas several nodes must look them up, which is slower. Returns nothing if there
+// is no such run.
 std::optional<RecordedCost> recorded_cost(const Job& job, const std::string& runs);
 
 }  // namespace hemiola

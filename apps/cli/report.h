@@ -1,6 +1,8 @@
-// `hemiola report` and `hemiola compare`: make the page of hemiola/record/page.h from the records
-// of runs. A run writes its own report when it ends, so `report` is for runs that were killed or
-// are still running.
+// The commands `hemiola report` and `hemiola compare`. They make an HTML page
+// (hemiola/record/page.h) that shows one training run, or compares several. Their input is each
+// run's *record*, a file with its metrics and with measurements of how its workers spent their
+// time. A run writes its own report when it ends, so `report` is for runs that were killed or are
+// still running.
 #pragma once
 
 #include <cstdint>
@@ -11,16 +13,21 @@
 namespace hemiola {
 
 struct ReportOptions {
-  std::vector<std::string> runs;  // each as NAME, NAME/7 or a folder; `report` takes exactly one
-  std::string out;                // the file to write; empty for the command's default
+  // Each run is given as a job's name (for its newest run with a record), as NAME/7 (for run number
+  // 7 of the job NAME), or as the path of its folder. `report` takes exactly one.
+  std::vector<std::string> runs;
+  std::string out;  // the file to write; empty for the command's default
+  // Whether report() serves the page over HTTP, at `host` and `port`, instead of writing it.
   bool serve = false;
   std::string host = "127.0.0.1";
   uint16_t port = 0;  // 0 chooses a free one
 };
 
-// Both write a page, and print a summary and the page's path. With `serve`, report() prints an
-// address instead, and serves the page until the process is ended. Both throw Error if a run has no
-// record, or if the file exists and is not a page of Hemiola's.
+// Both write a page and print its path. Before that, report() prints how the run ended and what
+// limited its speed, and compare() prints a table with one line for each run. With `serve`,
+// report() prints an address instead, and serves the page until the process is ended. Both throw
+// Error if a run has no record, or if the output file exists and is not a page that Hemiola has
+// written.
 void report(const ReportOptions& options, std::ostream& out);
 void compare(const ReportOptions& options, std::ostream& out);
 

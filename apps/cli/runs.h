@@ -1,5 +1,7 @@
-// `hemiola runs`: lists the runs in the folder `runs` with their sizes and results, and deletes
-// them.
+// The command `hemiola runs`, which lists training runs with their sizes on disk and their results,
+// or deletes some of them. A *run* is one execution of a training job. Its model, checkpoints and
+// metrics are in the folder runs/NAME/NUMBER, where NAME is the job's name and NUMBER counts its
+// runs.
 #pragma once
 
 #include <iosfwd>

@@ -1,6 +1,7 @@
-// The subcommands of `hemiola` that train, or that control a running job. `sim` trains in the
-// simulator or replays a recorded run there, and `tune` searches for good settings. Each returns
-// the program's exit code, or throws Error.
+// The subcommands of `hemiola` that train, or that control a running job. `sim` trains on a
+// simulated cluster, or simulates an earlier run again from the timings that it has saved. `tune`
+// searches for good hyperparameters. Each function takes the parsed command line as `command`, and
+// returns the program's exit code, or throws Error.
 #pragma once
 
 #include "cli/command_line.h"
@@ -9,12 +10,14 @@
 namespace hemiola {
 
 // `text` holds the job's settings as the user wrote them. `file` is null, unless the command names
-// a file of data instead of a job file (a file of settings).
+// a file of data instead of a job file (a file of settings). It then describes the job that was
+// inferred from those data.
 int train_command(JobText text, const Command& command, const FileJob* file);
 int sim_command(const JobText& text, const Command& command);
 int tune_command(const JobText& text, const Command& command, const FileJob* file);
 
-// `hemiola sim RUN`: ranks the schemes for the run in this folder.
+// `hemiola sim RUN`: estimates how fast the earlier run in the folder `run` would be under each
+// synchronisation scheme (such as SSP or gossip), and ranks the schemes.
 int what_if_command(const std::string& run, const Command& command);
 // `hemiola run`: starts a user's program once per node, and restarts those that fail.
 int run_command(const Command& command);

@@ -21,7 +21,8 @@ inline bool is_held_out(uint64_t place, uint64_t content, double share) {
   return place >= kStay && static_cast<double>(mix(content) >> 11) < share * 0x1p53;
 }
 
-// Returns the hash of each name, indexed by id.
+// Returns a hash of each string in `names`, such as the names of users or items, indexed by the
+// string's id in that dictionary. mix() is a 64-bit hash function.
 inline std::vector<uint64_t> hashes_of(const Dictionary& names) {
   std::vector<uint64_t> hashes(names.size());
   for (uint32_t i = 0; i < names.size(); ++i) {

@@ -1,5 +1,6 @@
-// Training data that are passed in memory instead of in files. This is for code that trains a
-// built-in model on a single node, inside its own process.
+// Training data that are passed in memory instead of in files. This is for code, such as the Python
+// bindings, that trains one of Hemiola's built-in models on a single node, inside the calling
+// process.
 #pragma once
 
 #include "data/ratings/ids.h"
@@ -16,13 +17,17 @@ struct MemoryData {
   MemoryData(const MemoryData&) = delete;
 
   // For matrix factorisation and ranking models. Put all ratings into ratings.train, and use
-  // `users` and `items` to convert their ids to row numbers.
+  // `users` and `items` to convert the ids of users and items to the numbers of their rows
+  // (embeddings) in the model.
   RatingsSplit ratings;
   IdColumn users{ratings.train.user, ratings.test.user, ratings.user_names};
   IdColumn items{ratings.train.item, ratings.test.item, ratings.item_names};
 
-  Corpus text;             // for word2vec; fill it with add_sentence()
-  ExampleArrays examples;  // for the softmax loss; must not change until the job is over
+  // For word2vec; fill it with add_sentence().
+  Corpus text;
+  // For linear classifiers with the softmax loss. It only points to the caller's arrays, which must
+  // not change until the job is over.
+  ExampleArrays examples;
 };
 
 }  // namespace hemiola

@@ -1,5 +1,5 @@
-// The settings of the [data] section, which say what a job trains on. Settings that apply to only
-// one format are declared next to its reader.
+// The settings in the [data] section of a job's configuration file, which say what the job trains
+// on. Settings that apply to only one format are declared next to its reader.
 #pragma once
 
 #include <cstdint>
@@ -11,8 +11,11 @@
 
 namespace hemiola {
 
-// The type of input that a model trains on. `examples` are sparse feature vectors with labels, and
-// `numbers` are the generated input of the model that only counts (CountModel).
+// The type of input that a model trains on. `ratings` are users' ratings of items, `examples` are
+// sparse feature vectors with labels, and `triples` are the facts (head, relation, tail) of a
+// knowledge graph. `text` is a sequence of words, whereas `documents` are bags of words. `numbers`
+// are the generated input of a test model that only counts its examples, to show whether updates
+// get lost (CountModel).
 enum class DataForm : uint8_t { ratings, examples, triples, text, images, numbers, documents };
 
 struct MemoryData;  // training data that the calling program holds in memory
@@ -20,12 +23,14 @@ struct MemoryData;  // training data that the calling program holds in memory
 struct DataOptions {
   // The file format. `table` is a CSV file or similar with a label column; `bow` is bags of words.
   enum class Kind : uint8_t { synthetic, ratings, libsvm, triples, text, images, table, bow };
-  // Which synthetic data to generate (see generated/).
+  // Which synthetic data to generate (see generated/). `clicks` imitates a log of clicks on
+  // advertisements, with one-hot features. `sparse` is binary classification with sparse features,
+  // and `lasso` is a regression in which few of the true weights are not 0.
   enum class Generator : uint8_t { ratings, clicks, sparse, lasso, numbers };
 
   Kind kind = Kind::synthetic;
   Generator generator = Generator::ratings;  // used if `kind` is synthetic
-  std::string train, valid, test;            // paths of the files
+  std::string train, valid, test;            // paths of the training, validation and test files
   std::string source;                  // where to download the files; shown if they are missing
   ColumnNames columns;                 // which column holds what, as in a CSV file
   std::shared_ptr<MemoryData> memory;  // if set, it is used instead of the file `train`
@@ -35,7 +40,7 @@ struct DataOptions {
   uint32_t memory_mb = 0;              // how much of the cached data may be in RAM; 0: no limit
 };
 
-// Registers the fields of `o` as settings that a job can set.
+// Registers the fields of `o` as settings that the user can set by name.
 void declare(Settings& s, DataOptions& o);
 
 const char* name_of(DataForm form);
@@ -43,9 +48,9 @@ const char* name_of(DataForm form);
 bool has_form(const DataOptions& o, DataForm form);
 // Whether there is a generator for this type of data.
 bool can_be_generated(DataForm form);
-// Sets the defaults for data.kind and data.generator: data are read if a file is named, and
-// otherwise generated if possible. The last two arguments say which of these settings the user has
-// set.
+// Sets the defaults for data.kind and data.generator: data are read if the user has given a file,
+// and otherwise generated if possible. The last two arguments say which of these settings the user
+// has set.
 void choose_source(DataOptions& o, DataForm form, bool kind_is_named, bool generator_is_named);
 
 }  // namespace hemiola

@@ -1,6 +1,6 @@
-// Renumbers the users, items or other names of a data set by frequency. Each number is a row of the
-// model. Frequent rows then lie next to each other in memory, and a range of row numbers
-// corresponds to a range of frequencies.
+// Renumbers the users, items or other names of a data set by frequency. Each number is the index of
+// a row in the model's parameter matrix. Frequent rows then lie next to each other in memory, and a
+// range of row numbers corresponds to a range of frequencies.
 #pragma once
 
 #include <cstdint>
@@ -11,10 +11,11 @@
 
 namespace hemiola {
 
-// `train` (the training set) and `others` (such as the test set) are columns of ids into `names`,
-// and are rewritten in place. Assigns new ids in order of decreasing frequency in `train`, keeping
-// the order of ties, and drops names that occur in no column. Returns how many names occur in
-// `train`; the remaining names get the ids after them.
+// `train` (the training set) and `others` (such as the test set) are columns of the data whose
+// entries are ids, that is, indices into `names`. The columns and `names` are rewritten in place.
+// Assigns new ids in order of decreasing frequency in `train`, keeping the order of ties, and drops
+// names that occur in no column. Returns how many names occur in `train`; the remaining names get
+// the ids after them.
 uint32_t order_by_use(Dictionary& names, std::initializer_list<BigArray<uint32_t>*> train,
                       std::initializer_list<BigArray<uint32_t>*> others);
 

@@ -1,6 +1,6 @@
 // The catalogue of all settings that any job can have, collected from every model and every kind of
-// data. It serves `hemiola options`, and tells a misspelled key from one that belongs to another
-// model.
+// data. The command `hemiola options` prints it, and it lets error messages distinguish a
+// misspelled key from one that belongs to another model.
 #pragma once
 
 #include <array>
@@ -13,28 +13,33 @@
 
 namespace hemiola {
 
-// The sections of a job file, in the order in which they are printed.
+// The sections of a job file (the TOML file with a training job's settings), in the order in which
+// they are printed.
 inline constexpr std::array<std::string_view, 7> kSections = {
     "job", "data", "model", "train", "sync", "cluster", "checkpoint"};
 
 // The position in kSections of the section that the setting belongs to.
 size_t section_index(const Setting& setting);
 
-// A key occurs more than once if models give it different defaults or descriptions.
+// One entry of the catalogue. A key has several entries if models give it different defaults or
+// descriptions.
 struct KnownSetting {
-  Setting setting;                  // only the declaration; its variable no longer exists
+  // Only the key, description and other declared properties may be used. The variable that held the
+  // setting's value no longer exists.
+  Setting setting;
   std::string default_text;         // its default
   std::vector<std::string> models;  // models that have the setting
 };
 
 std::span<const KnownSetting> known_settings();
 
-// The setting that `key` belongs to: sync.tables for "sync.tables.items". The former name of a
-// renamed setting is accepted. Returns nullptr for an unknown key.
+// The setting that `key` belongs to. A key may name an entry of a setting that is a map, so
+// "sync.tables.items" gives the setting sync.tables. The former name of a renamed setting is
+// accepted. Returns nullptr for an unknown key.
 const KnownSetting* find_known(std::string_view key);
 
-// One line for each section, with those `settings` that have an effect in their job and for which
-// `shown` returns true.
+// Lists the values of a job's `settings`, with one line for each section. It omits settings that
+// have no effect given the values of the others, and those for which `shown` returns false.
 std::string in_force_text(Settings& settings, const std::function<bool(const Setting&)>& shown);
 
 // The text of `hemiola options`: settings with their defaults, units and effects. It lists those of

@@ -1,6 +1,7 @@
-// Training without a job file (a file of settings), as in `hemiola train ratings.csv`. The format
-// of the data is detected from their first lines, and decides the model and its preset settings.
-// The result is an ordinary list of settings (job_text.h), which the run saves as its job file.
+// Training without a job file (a file of settings), as in `hemiola train ratings.csv`. The first
+// lines of the data file show its format, which decides the kind of model to train and the defaults
+// of that model's settings (the *presets*). The result is an ordinary list of settings
+// (job_text.h), which is saved as a job file together with the results of the training.
 #pragma once
 
 #include <string>
@@ -11,28 +12,29 @@
 
 namespace hemiola {
 
-// Tells a job file from a data file by its name or its first line.
+// Whether `path` is a job file and not a data file, judged by its name or its first line.
 bool is_job_file(const std::string& path);
 
 // The inferred settings, with two texts to show to the user.
 struct FileJob {
-  JobText text;
-  std::string said;      // what was detected: "a.csv holds ratings: user_id, isbn, stars\n"
-  std::string question;  // options of `hemiola predict` that fit the data: "--user 196"
+  JobText text;      // the settings, as keys and values
+  std::string said;  // what was detected: "a.csv holds ratings: user_id, isbn, stars\n"
+  // Example options with which `hemiola predict` can query the trained model: "--user 196".
+  std::string question;
 };
 
 // `path` is a comma-separated list of files, folders or shell patterns. `overrides` are the
-// remaining words of the command line: more files, and key=value. Throws Error if no model can be
-// trained on such a file.
+// remaining words of the command line: more files, and settings as key=value. Throws Error if no
+// model can be trained on such a file.
 FileJob job_for_file(std::string path, std::vector<std::string> overrides);
 
-// The value that a setting of this model gets when `hemiola train` is given a file of data instead
-// of a job file; empty if the setting has no such preset.
+// The value that the setting `key` gets for the kind of model named `model` when `hemiola train` is
+// given a file of data instead of a job file; empty if the setting has no such preset.
 std::string preset_for_files(const std::string& model, const std::string& key);
 
-// For resuming: restores the model settings that were guessed from the data, by reading them from
-// the run's `job_file`. Guessing again could give other values, because the data file may have
-// grown.
+// For resuming from a checkpoint: replaces the model's settings in `text` that were inferred from
+// the data by their values in `job_file`, which the earlier training has saved. Inferring them
+// again could give other values, because the data file may have grown.
 void keep_guesses(const std::string& job_file, JobText& text);
 
 // The text of a job file that reproduces this job.

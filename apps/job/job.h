@@ -1,5 +1,6 @@
-// A job of the built-in trainer: the engine's settings, the data, the model and the training
-// schedule, as checked and complete values.
+// The description of a job that trains one of Hemiola's built-in models: the settings of the engine
+// (the library that distributes the training), the data, the model and the training schedule. All
+// values have been validated, and defaults have been filled in.
 //
 // make_job() builds it from what the user wrote (job_text.h), and it does not change afterwards:
 //
@@ -32,13 +33,16 @@ struct TrainOptions {
 };
 
 struct Job {
-  EngineSettings engine;  // how the nodes cooperate; also has the text of all settings below
+  // How the nodes cooperate. It also holds the settings of the members below, as text.
+  EngineSettings engine;
   DataOptions data;
-  std::string model_name = "mf";
+  std::string model_name = "mf";       // the setting model.kind; "mf" is matrix factorisation
   std::shared_ptr<const Model> model;  // the kind of model with its settings, not its weights
   TrainOptions train;
-  std::string in_force;  // for printing: all settings that have an effect, a line per section
-  std::string unusual;   // the same, but only those that the user has changed from the default
+  // For printing: all settings that have an effect in this job. Those whose keys have the same
+  // prefix, such as "model.", share a line.
+  std::string in_force;
+  std::string unusual;  // the same, but only those that the user has changed from the default
 };
 
 // Throws Error for an unknown key, an impossible value, or settings that contradict each other.
@@ -46,21 +50,25 @@ struct Job {
 // `replicas_fit` says whether a node has the memory for complete copies (replicas) of the model.
 Job make_job(const JobText& text, bool replicas_fit = true);
 // The same job for a model whose replicas do not fit into a node. Unless the user has named a
-// synchronisation scheme, it then has one that spreads the rows over the nodes.
+// synchronisation scheme, the result has one under which each node stores only a part of the
+// model's parameters.
 Job without_replicas(const Job& job);
 
-// The settings that decide what is read, as lines "key = value".
+// The settings that decide which data are read and how, as lines "key = value".
 std::string data_settings(const Job& job);
 
 // Reads or generates the data and sets up the task, which is the model's training code for these
-// data. `run` runs functions, possibly in parallel. Parsed data are cached on disk, and `cache`
-// supplies those options of that cache that are not settings of the job. `learnt` is what a resumed
-// run inherits from the earlier one. Throws Error.
+// data. `run` is a parallel for loop for that work. Parsed data are cached on disk, and `cache`
+// supplies the cache's options, except those that the job's settings determine. `learnt` is what a
+// resumed run inherits from the earlier one, such as the names of the users or words that its model
+// knows. Throws Error.
 LoadedTask load_task(const Job& job, const Runner& run, CacheOptions cache = {},
                      Learnt learnt = {});
 
-// Declares all settings of a job with this model. They point into `job` and `model`, which must
-// outlive them. REQUIRES: the fields `kind` and `generator` of job.data are set.
+// Returns the declarations of all settings that a job with this model has. Each points to the field
+// of `job` or `model` that holds its value, so these must outlive the result. REQUIRES:
+// job.data.kind (the type of data) and job.data.generator (which synthetic data to make, if any)
+// are set.
 Settings settings_of(Job& job, Model& model);
 
 }  // namespace hemiola

@@ -1,5 +1,6 @@
-// For tests: makes a training job from settings of the form key=value. error_of() returns the error
-// message if the settings are invalid, and "" otherwise.
+// For tests: made() builds a Job, the validated description of what to train, from settings of the
+// form key=value. error_of() returns the error message if the settings are invalid, and ""
+// otherwise.
 #pragma once
 
 #include <initializer_list>

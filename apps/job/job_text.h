@@ -1,5 +1,6 @@
-// A job as the user wrote it: a list of settings from a job file and from key=value overrides. If a
-// setting occurs more than once, the last one wins.
+// The configuration of a training job as the user wrote it, before it is checked: a list of
+// settings from a job file (in TOML) and from key=value overrides. If a setting occurs more than
+// once, the last one wins.
 #pragma once
 
 #include <initializer_list>
@@ -13,18 +14,20 @@ namespace hemiola {
 
 class JobText {
  public:
-  using Entry = WrittenSetting;
+  using Entry = WrittenSetting;  // a key, its value, and where the user wrote it
 
   JobText() = default;
   JobText(std::initializer_list<std::string> assignments);
   explicit JobText(const std::vector<std::string>& assignments);
 
-  // "key=value", as on the command line. Throws Error for a text without `=`.
+  // Adds a setting that is given as "key=value", as on the command line. Throws Error for a text
+  // without `=`.
   void set(std::string_view assignment);
-  // Adds a key and its value. A setting that has been renamed is stored under its current name.
+  // Adds a key and its value. If the key is the name that the setting had in an earlier version of
+  // Hemiola, it is stored under the current name.
   void add(Entry entry);
 
-  // The text of the last setting with this key, or an empty text if there is none.
+  // The value of the last setting with this key as a string, which is empty if there is none.
   std::string last(std::string_view key) const;
 
   const std::vector<Entry>& entries() const { return entries_; }
@@ -34,7 +37,7 @@ class JobText {
 };
 
 // Parses the text of a job file. `path` is named in errors ("job.toml:12: ..."), and relative paths
-// to data begin at its folder. Throws Error.
+// in the settings are resolved against its folder. Throws Error.
 JobText parse_job(std::string_view text, const std::string& path);
 JobText read_job_file(const std::string& path);
 

@@ -1,5 +1,7 @@
 // Declares the settings of gradient descent that most models share. They are in the sections
-// [train] and [model] of a job's configuration.
+// [train] and [model] of a job's configuration. Settings::add() binds a setting's name to a
+// variable and gives its help text. After it, from() sets the allowed range, automatic() also
+// accepts "auto", which lets the model choose, and or_number() lets a text setting be a number too.
 #pragma once
 
 #include "hemiola/core/text/settings.h"
@@ -9,6 +11,7 @@
 
 namespace hemiola {
 
+// A worker's clock is its count of finished steps, so it "ticks" (grows by 1) after each batch.
 inline Setting& declare_batch(Settings& s, uint32_t& batch) {
   return s.add("train.batch_size", batch, "examples in a step of a worker; its clock then ticks")
       .from(1, 1e9);
@@ -18,22 +21,26 @@ inline Setting& declare_rate(Settings& s, float& rate) {
   return s.add("train.learning_rate", rate, "learning rate").from(1e-12, 1e6);
 }
 
+// How many steps ahead a worker prefetches the rows (parameter vectors) that it will use.
 inline void declare_lookahead(Settings& s, uint32_t& steps) {
   s.add("train.lookahead", steps, "steps ahead for which rows are requested").from(0, 1e6);
 }
 
-// The range of learning rates that the hyperparameter search (`hemiola tune`) tries.
+// The range of learning rates that the hyperparameter search (`hemiola tune`) tries for a model
+// whose typical rate is `usual`.
 inline SearchRange rates_around(double usual) {
   return {"train.learning_rate", usual / 10, usual * 10};
 }
 
+// `effect` is the help text.
 template <class Number>
 void declare_l2(Settings& s, Number& l2, std::string_view effect = "weight of the L2 penalty") {
   s.add("model.l2", l2, effect).from(0, 1e300);
 }
 
-// `Options` has `optimizer`, `rate` and `schedule`. `more` lists the optimisers that only this
-// model has.
+// Declares the optimiser, the learning rate and its schedule, and binds them to the members
+// `optimizer`, `rate` and `schedule` of `o`. `more` lists, with their names, the optimisers that
+// only the calling model has.
 template <class Options>
 void declare_descent(Settings& s, Options& o, const Words<Optimizer>& more = {}) {
   Words<Optimizer> optimizers = {{"adagrad", Optimizer::adagrad}, {"sgd", Optimizer::sgd}};

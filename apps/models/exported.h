@@ -1,5 +1,6 @@
-// Converts a saved table (a matrix of a model's parameters) into the form that other programs
-// expect.
+// Converts a table (a matrix of parameters) of a saved model into the values that are exported for
+// use outside Hemiola. The model's manifest says which kind of model it is and with which settings
+// it was trained.
 #pragma once
 
 #include "models/linear/softmax.h"
@@ -7,8 +8,8 @@
 
 namespace hemiola {
 
-// Returns the values of a table. They are unchanged except for a linear model, whose last row is
-// the bias.
+// Returns the values of a table. They are unchanged except for a linear model, which has a row of
+// weights for each feature and the bias as its last row.
 //
 // A linear model is trained on centred data: under the squared loss the mean label is subtracted
 // from the labels, and under the softmax loss some features have their mean subtracted. Other
@@ -21,7 +22,8 @@ inline Matrix exported_values(const ModelReader& model, const StoredTable& table
   const auto& settings = model.manifest().settings;
   const auto loss = settings.find("model.loss");
   if (loss == settings.end() || loss->second != "softmax") {
-    // The mean label is saved with the model as "mean"; it is 0 if the labels were not centred.
+    // fact_or() reads a number that is saved with the model. "mean" is the mean label, or 0 if the
+    // labels were not centred.
     values.row(bias)[0] += static_cast<float>(fact_or(model, "mean", 0));
   } else {
     // known() is a text saved with the model, which holds the mean subtracted from each feature.

@@ -1,4 +1,5 @@
-// A warm-up of the learning rate for the rows of a table that many workers change at the same time.
+// A warm-up of the learning rate for those rows of a table (a matrix of parameters, such as
+// embeddings) that many workers change at the same time.
 //
 // AdaGrad's first steps on a row are its longest. A single process sees the result of each step and
 // corrects it with the next. Workers that share a table do not see each other's latest steps, so a
@@ -24,7 +25,7 @@ namespace hemiola {
 
 class HotRowWarmup {
  public:
-  // Without hot rows.
+  // Has no hot rows, so at() always returns 1.
   HotRowWarmup() = default;
   // uses[k] is how often row k occurs in an epoch. `steps` is the number of steps in an epoch,
   // summed over all `workers`.

@@ -16,29 +16,30 @@ struct UserItem {
 // A radix sort with the result of std::sort, but several times as fast.
 void sort_pairs(std::vector<UserItem>& pairs);
 
-// An index into the text in which they are saved (Task::known() writes it). The text has a line
-// "USER: ITEM ITEM ..." for each user, in any order.
+// An index into the text in which these items are saved. The training code of a recommender model
+// writes that text in its method known(). The text has a line "USER: ITEM ITEM ..." for each user,
+// in any order.
 class KnownItems {
  public:
   // Formats one user's line of that text.
   static std::string line(uint32_t user, std::span<const uint32_t> items);
 
-  // The text may come from a file, so numbers of users and items that the model does not have are
-  // ignored.
+  // `users` and `items` say how many of each the model has. The text may come from a file, so ids
+  // outside these ranges are ignored.
   explicit KnownItems(std::string text, uint32_t users = UINT32_MAX, uint32_t items = UINT32_MAX);
 
   // False if the model was saved without such a text.
   bool available() const { return !text_.empty(); }
   bool has_user(uint32_t user) const { return user < begin_.size() && begin_[user] != kNone; }
   bool has_item(uint32_t item) const { return user_count(item) > 0; }
-  // How many users rated or clicked it.
+  // How many users rated or clicked the item.
   uint32_t user_count(uint32_t item) const {
     return item < user_counts_.size() ? user_counts_[item] : 0;
   }
   // The items that the user rated or clicked.
   std::vector<uint32_t> of(uint32_t user) const;
 
-  // One more than the largest number of a user.
+  // One more than the largest user id.
   uint32_t users() const { return static_cast<uint32_t>(begin_.size()); }
   // The number of (user, item) pairs.
   uint64_t pairs() const { return pairs_; }

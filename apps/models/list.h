@@ -1,6 +1,6 @@
-// The registry of models. For each NAME in HEMIOLA_MODELS, the folder models/NAME defines
-// NAME_model(), which makes the model with its default settings. A job chooses it with model.kind =
-// "NAME".
+// The registry of the built-in models. For each NAME in HEMIOLA_MODELS, the folder models/NAME
+// defines NAME_model(), which makes the model with its default settings. A training job chooses it
+// with the setting model.kind = "NAME".
 #pragma once
 
 #include <memory>
@@ -9,6 +9,9 @@
 
 #include "models/model.h"
 
+// `mf` is matrix factorisation of ratings, `kge` knowledge graph embeddings, `dense` a neural
+// network classifier, `ranking` recommendation from implicit feedback, and `lda` latent Dirichlet
+// allocation. `count` only counts its examples, which lets tests detect lost updates.
 #define HEMIOLA_MODELS(model)                                                                 \
   model(mf) model(linear) model(kge) model(word2vec) model(dense) model(count) model(ranking) \
       model(lasso) model(lda)

@@ -29,14 +29,15 @@
 
 namespace hemiola {
 
-// What a resumed run inherits from the earlier one. It is empty for a new run.
+// What a *run* (one execution of a training job) inherits from the earlier run that it resumes. It
+// is empty for a new run.
 struct Learnt {
   // For each table (matrix of parameters), the names of its rows. Rows that no longer occur in the
   // data stay in the model (keep_names.h).
   std::vector<Dictionary> names;
   std::map<std::string, double> facts;  // named numbers saved with that run's model
   std::string model;                    // the folder of that run's model, which may not exist
-  // That run's settings, including the values that it chose for "auto".
+  // That run's settings, including the values that it chose for those that were set to "auto".
   std::map<std::string, std::string> settings = {};
 
   const Dictionary& rows(size_t table) const {
@@ -61,14 +62,16 @@ struct LoadedTask {
   std::unique_ptr<const Task> task;
   std::string description;  // "900 k ratings to train on, 100 k to test; 6000 users, 4000 items"
   std::vector<RowNames> names;  // by table; empty where rows have only numbers
-  std::string evaluated_on;     // what the metrics are of: "9.9 k held-out ratings"
+  std::string evaluated_on;     // the data behind the metrics: "9.9 k held-out ratings"
   uint64_t digest = 0;          // a hash of all examples, to compare the data of nodes
-  // Called after each block (unit of work) of examples, to release cached pages; may be empty.
+  // Called after each block (unit of work) of examples, so that the pages of memory-mapped data
+  // files can be released. May be empty.
   std::function<void(uint64_t examples)> was_read;
   // Named numbers that are saved with the model, in addition to those of Task::facts().
   std::map<std::string, double> facts = {};
-  // Whether the metrics include `to_gain`, the fraction by which the objective can still fall. The
-  // run ends when it is almost 0.
+  // Whether training solves an optimisation problem to convergence, as the Lasso does. The metrics
+  // then include `to_gain`, an estimate of the fraction by which the objective can still fall, and
+  // the run ends when that is almost 0.
   bool solves = false;
   // By key, the values that load() has chosen for settings that were left on "auto". They are saved
   // with checkpoints and the model as if the user had set them.
@@ -81,8 +84,9 @@ struct LoadedTask {
   }
 };
 
-// A numeric setting that `hemiola tune` searches, and the range of its likely best values. If the
-// job does not set it, the search starts at the geometric mean of the bounds.
+// A numeric setting that the hyperparameter search `hemiola tune` varies, and the range of its
+// likely best values. If the job does not set it, the search starts at the geometric mean of the
+// bounds.
 struct SearchRange {
   std::string key;
   double low, high;
@@ -96,7 +100,8 @@ class Model {
   // The form of data that it learns from, such as ratings or text.
   virtual DataForm form() const = 0;
   virtual bool learns_from(const DataOptions& data) const { return has_form(data, form()); }
-  // Adds its settings in [model] and [train], and those in [data] that its reader needs.
+  // Registers its settings in `s`: those in the sections [model] and [train] of a job's
+  // configuration, and those in [data] that are needed to read its data.
   virtual void declare(Settings& s, const DataOptions& data) = 0;
   // Chooses values for settings that the user has left unset. Throws Error for settings that
   // contradict each other.
@@ -107,29 +112,32 @@ class Model {
   // The default of train.epochs. 0 means early stopping: train until the held-out metric no longer
   // improves.
   virtual uint32_t usual_epochs() const { return 0; }
-  // The default of train.evaluate_every.
+  // The default of train.evaluate_every, the number of epochs between two evaluations.
   virtual uint32_t usual_evaluate_every() const { return 1; }
-  // Whether its rows hold counts, so that no update may be rounded or lost.
+  // Whether its parameters are counts, as in a topic model, so that no update may be rounded or
+  // lost.
   virtual bool is_exact() const { return false; }
   // Whether the mean of several separately trained copies is a sensible model.
   virtual bool can_average() const { return true; }
   // Whether each step changes all parameters, and not only a few rows.
   virtual bool is_dense() const { return false; }
-  // Whether its tasks divide their rows into partitions that can move from node to node, as the
-  // synchronisation scheme `rotate` requires.
+  // Whether its tasks divide their rows into partitions (groups of rows) that can move to the node
+  // that needs them next. The setting sync.scheme=rotate, which trains in this way, requires that.
   virtual bool rotates() const { return false; }
   // Which settings `hemiola tune` tries; those that matter most come first.
   virtual std::vector<SearchRange> searched() const { return {}; }
   // Throws Error if the model cannot be trained with this kind of parallelism and these settings.
   virtual void check(const Parallelism&) const {}
 
-  // Reads or generates the data. Throws Error with file and line.
+  // Reads or generates the data, and uses `run` to execute parts of that work in parallel. Throws
+  // Error with file and line.
   virtual LoadedTask load(const DataOptions& data, const RunShape& shape,
                           const Runner& run) const = 0;
 
-  // Makes a predictor for a saved model. `this` and `data` hold the settings that it was trained
-  // with. The default implementation answers the queries that all models support: nearest
-  // neighbours and analogies. Throws Error for a query that this model does not support.
+  // Makes a predictor, which answers the kind of query that `question` describes, for a saved
+  // model. `this` and `data` hold the settings that it was trained with. The default implementation
+  // answers the queries that all models support: nearest neighbours and analogies. Throws Error for
+  // a query that this model does not support.
   virtual std::unique_ptr<Predictor> predictor(const DataOptions& data,
                                                const PredictOptions& question,
                                                const ModelReader& model) const;
@@ -141,6 +149,7 @@ class Model {
                            const ScoreRequest& wanted) const;
 };
 
-RowNames names_of(const Dictionary& names);  // `names` must outlive the returned value
+// Returns a function from a row's number to its name in `names`, which must outlive the result.
+RowNames names_of(const Dictionary& names);
 
 }  // namespace hemiola

@@ -1,4 +1,5 @@
-// The optimisers that the built-in models offer.
+// The optimisers that Hemiola's built-in models offer. Below, `rate` is the configured learning
+// rate, and a row is one vector of a matrix of parameters, such as an embedding.
 #pragma once
 
 #include <cstdint>
@@ -6,9 +7,9 @@
 namespace hemiola {
 
 enum class Optimizer : uint8_t {
-  adagrad,  // a rate for each row or value: rate / sqrt(1 + sum of its squared gradients)
-  sgd,      // the same rate for all
-  adam      // running mean of the gradients / root of the running mean of their squares
+  adagrad,  // each row or single value uses rate / sqrt(1 + sum of its squared gradients)
+  sgd,      // all parameters use `rate` itself
+  adam      // a step is rate * running mean of gradients / sqrt(running mean of their squares)
 };
 
 }  // namespace hemiola

@@ -1,9 +1,10 @@
 // Queries to a saved model, as `hemiola predict` and the Python package ask them.
 //
-// Every model supports nearest neighbours and analogies, since these need only its vectors. Other
-// queries belong to particular models: the missing entity of a triple, the best items for a user,
-// or the words of a topic. predictor_for() makes the Predictor for one kind of query, which can
-// then answer any number of them.
+// Every model supports nearest neighbours and analogies, since these need only its embedding
+// vectors, which are the named *rows* of its parameter matrices (*tables*). Other queries belong to
+// particular models: the missing entity of a triple in a knowledge graph, the best items for a
+// user, or the words of a topic. predictor_for() makes the Predictor for one kind of query, which
+// can then answer any number of them.
 #pragma once
 
 #include <cstdint>
@@ -21,12 +22,12 @@
 namespace hemiola {
 
 struct PredictOptions {
-  std::string folder;  // of a run, or of its model
+  std::string folder;  // a training run's output folder, or the model's folder inside it
   std::string table;   // for `near` and `analogy`; empty: the model's first parameter table
 
   // The query. The value "-" stands for a value that is read from the input, which has one query
   // per line. If several options are "-", a line has their values in this order, separated by tabs.
-  std::optional<std::string> near;     // a name
+  std::optional<std::string> near;     // the name of a row, whose nearest neighbours are wanted
   std::optional<std::string> analogy;  // "man king woman": man is to king as woman to ?
   std::optional<std::string> head, relation, tail;  // two of them; the answer is the third
   std::optional<std::string> user, item;            // both: a rating; only the user: the best items
@@ -41,7 +42,7 @@ struct PredictOptions {
   std::string facts;
 
   uint32_t top = 10;  // the largest number of answers to a query
-  bool json = false;
+  bool json = false;  // print JSON instead of plain text
 };
 
 struct Answer {
@@ -70,16 +71,18 @@ void check(const PredictOptions& options);
 // Throws Error for a query that this model does not support.
 std::unique_ptr<Predictor> predictor_for(const PredictOptions& options, const ModelReader& model);
 
-// Writes a prediction for each example in the file `wanted.path`, and returns a summary. Throws
-// Error if the model cannot, or the file cannot be read.
+// Passes a prediction for each example in the file `wanted.path` to the callback `wanted.write`.
+// Returns how many examples could not be scored and, if the file has labels, the model's quality on
+// it. Throws Error if this kind of model cannot score examples, or if the file cannot be read.
 ScoredFile score_file(const ModelReader& model, const ScoreRequest& wanted);
 
 // The score that excludes a row from the answers.
 inline constexpr float kLeftOut = -std::numeric_limits<float>::infinity();
 
 // Returns the `top` rows with the largest scores; ties keep the order of the rows. scores[i]
-// belongs to row first + i. If `shown` is not empty, it gives the scores to report, and `scores`
-// only decide the order and are returned as Answer::rank_score.
+// belongs to row first + i, and `labels` gives the names of the rows. If `shown` is not empty, it
+// gives the scores to report, and `scores` only decide the order and are returned as
+// Answer::rank_score.
 std::vector<Answer> best_rows(std::span<const float> scores, uint32_t first, uint32_t top,
                               const RowLabels& labels, std::span<const float> shown = {});
 

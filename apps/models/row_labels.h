@@ -18,9 +18,10 @@ class RowLabels {
   uint32_t rows() const { return rows_; }
   bool has_names() const { return names_.size() > 0; }
 
-  // The row's name. If rows have no names, the label is a number such as "17". In a table of users
-  // and items it is then "user 17" or "item 3", and in a table of features it is the feature's
-  // index in the data file, or "bias".
+  // The row's name. If rows have no names, the label is a number such as "17". In a recommender's
+  // table, which has the users' rows followed by the items', it is then "user 17" or "item 3". In a
+  // linear model's table, which has a row for each feature, it is the feature's index in the data
+  // file, or "bias" for the last row.
   std::string label(uint32_t row) const;
 
   // The row with this label, or Dictionary::kNone.
@@ -30,7 +31,8 @@ class RowLabels {
   // If there is no such row, it throws an Error that suggests similar names.
   uint32_t find(std::string_view label) const;
 
-  // The rows of the same kind as this one: users, items, or all.
+  // kin() returns the rows [begin, end) of the same kind as `row`: all users, all items, or the
+  // whole table if it is not one of users and items.
   struct Range {
     uint32_t begin = 0, end = 0;
   };
@@ -40,9 +42,9 @@ class RowLabels {
   std::string near(std::string_view label) const;
 
  private:
-  const std::string table_;
+  const std::string table_;  // the table's name
   uint32_t rows_;
-  // The first rows are users; 0: not a table of users and items.
+  // How many rows at the start of the table are users; 0: not a table of users and items.
   uint32_t users_ = 0;
   std::optional<uint32_t> first_index_;  // in a table of features: the file's index for row 0
   Dictionary names_;

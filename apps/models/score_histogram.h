@@ -1,6 +1,7 @@
 // Computes the area under the ROC curve (AUC) in a distributed evaluation. The exact value would
-// need all scores in one place to sort them. Instead each worker counts the scores of either class
-// in fixed bins, and the histograms are added up. Two scores in the same bin count as a tie.
+// need the classifier's scores of all examples on one node to sort them. Instead each worker counts
+// the scores of its positive and of its negative examples in two histograms with fixed bins, and
+// the histograms are added up. Two scores in the same bin count as a tie.
 #pragma once
 
 #include <span>
@@ -9,16 +10,16 @@ namespace hemiola {
 
 class ScoreHistogram {
  public:
-  static constexpr size_t kBins = 4096;
-  static constexpr size_t kSums = 2 * kBins;
+  static constexpr size_t kBins = 4096;       // in each histogram
+  static constexpr size_t kSums = 2 * kBins;  // the counters of both histograms
   // Bins are narrow near 0 and wider outwards. Scores beyond +-kReach go to the outermost bins.
   static constexpr double kReach = 16;
 
-  // Counts a score in `sums`, which holds the histograms of both classes. REQUIRES: sums.size() ==
-  // kSums.
+  // Counts an example's score in `sums`, which holds the histograms of both classes. `positive` is
+  // the example's true class. REQUIRES: sums.size() == kSums.
   static void add(std::span<double> sums, double score, bool positive);
 
-  // Returns a negative number if one of the classes is missing.
+  // Returns the AUC of the histograms in `sums`, or a negative number if one class has no examples.
   static double auc(std::span<const double> sums);
 };
 

@@ -2,8 +2,8 @@
 // --input` does.
 //
 // Each model implements Model::score() with the helpers here, which format the output and compute
-// it on several threads while keeping the order of the input. If the file has labels, the same pass
-// also evaluates the model on it.
+// it on several threads while keeping the order of the input. If the file has labels, the model's
+// quality on it is measured at the same time.
 #pragma once
 
 #include <cstdint>
@@ -20,9 +20,11 @@
 namespace hemiola {
 
 struct ScoreRequest {
-  std::string path;  // of the file with the examples
-  bool json = false;
-  Runner run = in_order;  // runs tasks; by default one after the other in the calling thread
+  std::string path;   // of the file with the examples
+  bool json = false;  // write JSON objects instead of tab-separated values
+  // Executes the parts of the work, possibly in parallel. The default executes them one after the
+  // other in the calling thread.
+  Runner run = in_order;
   // Receives the output in whole lines, one for each example, in order.
   std::function<void(std::string_view)> write;
   // For knowledge graphs: files of further true triples, which are left out when the true answer is
@@ -35,16 +37,19 @@ struct ScoredFile {
   std::string examples;         // what the examples are called, such as "ratings"
   std::vector<Metric> quality;  // empty: the file has no labels
   uint64_t measured = 0;        // the number of examples that `quality` covers
-  uint64_t unscored = 0;        // examples with an unknown id; they get a default score or nan
-  std::string why;              // the reason for the first: "no user 17 in the training data"
-  uint64_t unlabelled = 0;      // examples whose label the model does not have
-  std::string label;            // the first such label, if it is known
-  std::string note;             // any further remark for the user
+  // Examples with an id, such as a user's, that the model does not know. They get a default score
+  // or NaN.
+  uint64_t unscored = 0;
+  std::string why;          // for the first of them: "no user 17 in the training data"
+  uint64_t unlabelled = 0;  // examples whose label is none of the model's classes
+  std::string label;        // the first such label, if it is known
+  std::string note;         // any further remark for the user
 };
 
-// Returns a request that also writes an empty line for each skipped line of the file, so that
-// output and input stay aligned. JSON output gets no empty lines. `gaps` lists the skipped lines
-// and must outlive the result. Lines that the output has not reached yet may be added to it later.
+// Returns a copy of `wanted` that also writes an empty line for each line of the file that holds no
+// example, such as a comment, so that output and input stay aligned. JSON output gets no empty
+// lines. `gaps` lists those lines and must outlive the result. Lines that the output has not
+// reached yet may be added to `gaps` later.
 ScoreRequest with_gaps(const ScoreRequest& wanted, const Gaps& gaps);
 
 // Formats lines of output, as tab-separated numbers or as JSON objects.
@@ -56,9 +61,10 @@ class ScoreLines {
   // The header line, for input files that have one.
   std::string heading() const;
 
-  // NaN stands for a missing score, and is written as `nan`, or in JSON as null.
+  // Appends one line to `to`. NaN stands for a missing score, and is written as `nan`, or in JSON
+  // as null.
   void add(std::string& to, std::initializer_list<float> scores) const;
-  // The first column is a word.
+  // The same for a line whose first column is the text `word`.
   void add(std::string& to, std::string_view word, std::initializer_list<float> scores) const;
 
  private:
@@ -70,13 +76,13 @@ class ScoreLines {
   bool json_;
 };
 
-// Appends the lines for examples begin .. end - 1, and adds their statistics to the last argument.
-// Must not throw.
+// Appends the lines for examples begin .. end - 1, and adds to `measured` their terms of the sums
+// from which the quality is computed, such as squared errors. Must not throw.
 using ScorePart =
     std::function<void(size_t begin, size_t end, std::string& lines, std::span<double> measured)>;
 
 // Writes the lines of `count` examples, in parts of `in_part` examples that are scored in parallel.
-// `sums` is the number of statistics that `score` computes. Returns their totals over all parts.
+// `sums` is the number of such sums that `score` computes. Returns their totals over all parts.
 std::vector<double> write_scores(size_t count, size_t in_part, size_t sums,
                                  const ScoreRequest& wanted, const ScorePart& score);
 

@@ -1,4 +1,5 @@
-// A test fixture that scores files of examples with a saved model.
+// A test fixture that scores files of examples with a saved model, which means that it computes the
+// model's prediction for each example.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -14,10 +15,12 @@ namespace hemiola {
 // Derived classes save the model in `folder_`.
 class ScoresTest : public testing::Test {
  protected:
-  // Scores a file with this content. Afterwards `written_` holds the output.
+  // Scores a file with this content. Afterwards `written_` holds the predictions, one line for each
+  // example, as JSON if `json` is set. The result is a summary with the quality metrics.
   ScoredFile score(const std::string& content, bool json = false) {
     return score_at(folder_.write("new.txt", content), json);
   }
+  // The same for the existing file at `path`.
   ScoredFile score_at(const std::string& path, bool json = false) {
     written_.clear();
     return score_file(

@@ -1,8 +1,9 @@
 // A pseudo-random permutation of 0 .. n-1, which is the order of the examples in an epoch. It is
 // computed and not stored, so it needs no memory and any worker can evaluate any part of it.
 //
-// It is a Feistel network over pairs of digits, repeated until the result is below n (Black,
-// Rogaway: Ciphers with Arbitrary Finite Domains, CT-RSA 2002, method 3).
+// An index is written as two digits whose bases are about sqrt(n). A Feistel network scrambles
+// these digits, and is applied again until the result is below n (Black, Rogaway: Ciphers with
+// Arbitrary Finite Domains, CT-RSA 2002, method 3).
 #pragma once
 
 #include <array>
@@ -22,6 +23,7 @@ class ShuffledOrder {
     for (uint64_t r = 0; r < keys_.size(); ++r) keys_[r] = mix(seed, epoch, r);
   }
 
+  // The example at position i of the order.
   uint64_t operator[](uint64_t i) const {
     do {
       uint64_t high = i / low_, low = i % low_;
@@ -35,7 +37,7 @@ class ShuffledOrder {
   }
 
  private:
-  uint64_t n_, low_, high_;       // an index has two digits, with the bases low_ and high_
+  uint64_t n_, low_, high_;       // low_ and high_ are the bases of the low and the high digit
   std::array<uint64_t, 6> keys_;  // one for each round of the network
 };
 

@@ -1,10 +1,10 @@
 // Adapts batch size and learning rate to the number of workers.
 //
-// Settings that suit one process go wrong on many: the effective batch grows with the workers, rows
-// are staler, and averaging replicas dilutes each worker's updates. So the user states the settings
-// for one process, and the functions here derive those of each worker, such that a job learns about
-// the same on any number of machines. docs/reference/steps.md has the rule, its reasons and its
-// limits.
+// Settings that suit one process go wrong on many: the effective batch grows with the workers, the
+// rows of parameters that a worker reads are staler, and averaging replicas dilutes each worker's
+// updates. So the user states the settings for one process, and the functions here derive those of
+// each worker, such that a job learns about the same on any number of machines.
+// docs/reference/steps.md has the rule, its reasons and its limits.
 #pragma once
 
 #include <cstdint>
@@ -16,20 +16,23 @@ namespace hemiola {
 
 // How the workers of a job share what they learn.
 struct Parallelism {
-  uint32_t workers = 1;   // on all nodes; 1 also for the threads of one process
+  // The workers on all nodes. Threads that update one copy of the model count as one worker. It is
+  // also 1 under `rotate` (see below), where no two workers change the same rows at once.
+  uint32_t workers = 1;
   bool averages = false;  // each worker has a replica, and their mean is the model
-  // A *scheme* is the way in which workers synchronise. `merge` and outer(H), which averages every
-  // H steps, are variants of local SGD. Under `rotate`, groups of rows move from node to node, as
-  // in DSGD.
-  bool merges = false;  // `merge`, under which AdaGrad's steps are as long as in one process
+  // A *scheme* is the way in which workers synchronise. `merge` and outer(H) are variants of local
+  // SGD. Under `merge`, nodes combine their changes of often used rows more often than those of
+  // rare ones, and outer(H) averages every H steps. Under `rotate`, groups of rows move from node
+  // to node, as in DSGD (distributed SGD for matrix factorisation).
+  bool merges = false;  // `merge`, under which AdaGrad's updates are as large as in one process
   bool outer = false;   // outer(H): an outer optimiser extrapolates the change of the mean
   uint32_t rotating_nodes = 1;  // under the scheme `rotate`: the number of nodes
-  bool scales = true;           // train.scaling; if false, the settings are used as they are
+  bool scales = true;           // the setting train.scaling; if false, nothing is adapted
   // The user's learning rate, which apply_step_scaling() keeps here for error messages.
   std::optional<float> unscaled_rate = {};
 };
 
-// The steps of one worker.
+// The adapted settings of one worker.
 struct StepScaling {
   uint32_t batch = 0;  // examples in a step
   float rate = 1;      // factor on the learning rate
@@ -37,11 +40,13 @@ struct StepScaling {
 
 // The factor on AdaGrad's initial sum of squared gradients. Averaging n replicas divides each one's
 // additions to these sums by n, so the initial sum is divided by n as well. Beyond 4 workers the
-// factor is n / 16, but at most 1, so that no first step is more than 4 times that of one process.
+// factor is n / 16, but at most 1, so that the first update is never more than 4 times as large as
+// in one process.
 float first_squares(const Parallelism& parallelism);
 
-// For dense models, which change all parameters by the mean gradient of a batch. `adaptive` says
-// that the size of a step does not depend on the gradient's norm, as with AdaGrad and Adam.
+// For dense models, which change all parameters by the mean gradient of a batch. `batch` is the
+// batch size for one process. `adaptive` says that the size of an update does not depend on the
+// gradient's norm, as with AdaGrad and Adam.
 StepScaling step_scaling_for_means(const Parallelism& parallelism, uint32_t batch, bool adaptive);
 
 // For sparse models, in which each example changes a few rows. `examples` is the size of the whole
@@ -50,8 +55,8 @@ StepScaling step_scaling_for_rows(const Parallelism& parallelism, uint32_t batch
                                   uint64_t examples);
 
 // For the scheme `merge`. Converts the number of uses of each row in an epoch into the number of
-// times that nodes merge it: sqrt(uses / once). For a given amount of traffic, this square-root
-// rule keeps the rows freshest.
+// times that nodes merge it: sqrt(uses / once), where `once` is the number of uses at which a row
+// is merged once. For a given amount of traffic, this square-root rule keeps the rows freshest.
 std::vector<float> merges_for(std::vector<float> uses, float once);
 
 // The sentence that apply_step_scaling() returns. `set` is the batch size before scaling.

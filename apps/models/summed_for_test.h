@@ -1,6 +1,7 @@
-// For tests: imitates with threads the simplest way to train on several machines. Each worker has a
-// copy of all rows, and after each step all changes are added up. The default settings of a model
-// must not diverge under it.
+// For tests: imitates with threads the simplest way to train on several machines. The model
+// consists of *tables* (matrices of parameters). Each worker has a copy of all their rows, and
+// after each step the changes of all workers are added up. Training with a model's default settings
+// must not diverge under this method.
 #pragma once
 
 #include <barrier>
@@ -16,12 +17,13 @@
 namespace hemiola {
 
 // One worker's access to the model's rows (core/parameters.h describes the methods). Only the first
-// table is synchronised.
+// table is synchronised. Direct access to a whole table, prefetching and the sampling of random
+// rows are not provided. latches() returns the locks of a table's rows.
 class SummedParameters : public Parameters {
  public:
   // What all workers share.
   struct Common {
-    LocalTables& tables;
+    LocalTables& tables;  // the model to which all workers add their changes
     std::barrier<> barrier;
     std::mutex mutex;
   };
@@ -45,6 +47,8 @@ class SummedParameters : public Parameters {
   void sample(Samples, std::span<Key>) override {}
   Latches& latches(TableId table) override { return mine_.latches(table); }
 
+  // Ends a step together with all other workers: adds this worker's changes to the common model,
+  // and then updates its copy from that model. vec() provides SIMD operations on arrays.
   void step(size_t) override {
     common_.barrier.arrive_and_wait();
     float* all = common_.tables.all(TableId{0}).base;
@@ -59,7 +63,8 @@ class SummedParameters : public Parameters {
     common_.barrier.arrive_and_wait();
   }
 
-  // Worker w trains on blocks w, w + workers, ..., even if others change the same rows.
+  // Trains `tables` on `task`, a model with its training data, which are divided into parts called
+  // blocks. Worker w trains on blocks w, w + workers, ..., even if others change the same rows.
   static void train(const Task& task, LocalTables& tables, uint32_t workers, uint32_t epochs) {
     const BlockPlan plan = task.plan(workers);
     const auto specs = task.tables();
@@ -78,8 +83,8 @@ class SummedParameters : public Parameters {
 
  private:
   Common& common_;
-  LocalTables mine_;
-  size_t floats_;
+  LocalTables mine_;  // this worker's copy of the model
+  size_t floats_;     // the size of the first table, including the padding of its rows
   // The rows as of the last step(), and this worker's changes to them.
   std::vector<float> base_, delta_;
 };

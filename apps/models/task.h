@@ -3,7 +3,7 @@
 //
 // The trainer knows no model, and a model knows nothing of nodes, synchronisation or recovery. The
 // task declares its tables and divides its data into *blocks*, the units of work that workers are
-// assigned. A *table* is a matrix of parameters whose rows the engine shares between the nodes. The
+// assigned. A *table* is a matrix of parameters whose rows Hemiola shares between the nodes. The
 // trainer then calls train() for each block that is assigned to a worker, and evaluate() for each
 // part (unit of work) of an evaluation:
 //
@@ -52,11 +52,12 @@ class Task {
   virtual std::vector<TableSpec> tables() const = 0;
 
   // A *scheme* is the way in which workers synchronise the model. Under the scheme `rotate`,
-  // partitions (groups of rows) move to the node that needs them next. This method says how the
-  // task's only table is partitioned. There are several kinds of partitions, such as users and
-  // items, and a block needs one partition of each kind. The task then sees one table for each
+  // partitions (groups of rows) move to the node that needs them next. The task must then have a
+  // single table, whose rows are of several kinds, such as users and items. This method returns for
+  // each kind how its rows are divided into partitions, and a block needs one partition of each
+  // kind. In place of the declared table, train() and evaluate() then access one table for each
   // kind, in which a whole partition is one row. Partitions of the first kind seldom move between
-  // nodes. Empty under other schemes.
+  // nodes. The result is empty under other schemes.
   virtual std::vector<RowPartitions> partitions() const { return {}; }
 
   // For each table, what its rows stand for, such as users followed by items. A resumed run needs
@@ -77,7 +78,7 @@ class Task {
   virtual std::vector<SamplerSpec> samplers() const { return {}; }
 
   // Whether the task uses Work::next, the block that its worker will train on next. If so, each
-  // worker is assigned its blocks one block ahead.
+  // worker is assigned its next block before it begins the current one.
   virtual bool looks_ahead() const { return false; }
 
   // The blocks of the training data. The result must depend only on the data, the settings and
@@ -88,10 +89,12 @@ class Task {
   // batch. `work` names the block, and `params` gives access to the tables.
   virtual LossSum train(const Work& work, Parameters& params) const = 0;
 
-  // A hook does maintenance on the tables while nobody trains (core/work.h). It runs in
-  // hook_rounds() rounds, in each of which every worker calls run_hook(). Hooks run only under
-  // schemes with shared tables, not under those that average separate copies of the model.
-  // run_hook() must not call params.step().
+  // A hook does maintenance on the tables while nobody trains (core/work.h). Hook::When names the
+  // occasion: when training starts or the set of nodes has changed, after an epoch, or before the
+  // model is saved. A hook runs in hook_rounds() rounds, in each of which every worker calls
+  // run_hook() and sees what all workers did in the earlier rounds. Hooks run only under schemes in
+  // which all workers update the same tables, not under those that average separate copies of the
+  // model. run_hook() must not call params.step().
   virtual uint32_t hook_rounds(Hook::When) const { return 0; }
   virtual void run_hook(const Hook&, Parameters&) const {}
 

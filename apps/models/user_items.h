@@ -1,6 +1,8 @@
-// Predictions and recommendations from a saved `mf` (matrix factorisation of ratings) or `ranking`
-// model. Its table "factors" has a row for each user, then one for each item, and a score is
-// computed from two rows.
+// Predictions and recommendations from a saved model of the kind `mf` (matrix factorisation of
+// ratings) or `ranking` (which learns only which items users choose). The model's matrix "factors"
+// has a row for each user, then one for each item, and a score is computed from a user's and an
+// item's row. A *name* is how a data file identifies a user or item, and an *id* is its number in
+// the model.
 //
 // A user or an item that the training data did not have gets the baseline prediction. For ratings
 // that is the mean rating plus the bias of whichever of the two is known. For clicks (implicit
@@ -25,13 +27,15 @@ namespace hemiola {
 inline constexpr const char* kLowestRating = "lowest_rating";
 inline constexpr const char* kHighestRating = "highest_rating";
 
-// Both throw Error if the model's number of users does not fit its table.
+// The model's number of users, and the items that each user rated or clicked in the training data.
+// Both throw Error if the stored number of users does not fit the matrix.
 uint32_t users_of(const ModelReader& model);
 KnownItems known_items_of(const ModelReader& model);
 
-// The (user, item) pairs of an earlier model's training data, renumbered with the ids of `ratings`.
-// They are kept because the new data may no longer contain them. Empty if the folder `model` has no
-// such model.
+// For training that continues from an earlier model on the new data `ratings`. Returns the (user,
+// item) pairs of that model's training data, renumbered with the ids of `ratings`. Recommendations
+// must still leave these pairs out, although the new data may no longer contain them. Empty if the
+// folder `model` has no such model.
 std::vector<UserItem> known_to(const std::string& model, const RatingsSplit& ratings);
 
 // Restricts the items that are recommended. Names that the model does not know are ignored.
@@ -42,12 +46,13 @@ struct ItemFilter {
 
 class UserItems : public Predictor {
  public:
-  // How a model predicts a rating: rating = mean + unit * (the product of two rows + their biases,
-  // which are their last values). A rating does not say whether a user would choose the item at
-  // all, so recommendations are ordered by both the rating and that probability (item_choice.h).
+  // How a model predicts a rating, such as a number of stars: rating = mean + unit * (the dot
+  // product of the user's and the item's factors + their biases). A rating does not say whether a
+  // user would choose the item at all, so recommendations are ordered by both the rating and the
+  // estimated probability of that choice (item_choice.h).
   struct Stars {
     double mean = 0, unit = 1;
-    bool biases = false;
+    bool biases = false;  // whether each row has a bias after its factors
     // Predictions are clipped to this range, but items are ranked by the unclipped ones.
     float lowest = -std::numeric_limits<float>::infinity();
     float highest = std::numeric_limits<float>::infinity();
@@ -60,6 +65,7 @@ class UserItems : public Predictor {
   // Without `stars`, a score is the dot product of the two rows.
   explicit UserItems(const ModelReader& model, std::optional<Stars> stars = {});
 
+  // What the score is called in the output.
   const char* score_name() const override { return stars_ ? "rating" : "score"; }
   // `parts` is a user's name, optionally followed by an item's name. For a user, returns the `top`
   // best items. It leaves out those that the user has already rated or clicked, and also the item
@@ -74,12 +80,14 @@ class UserItems : public Predictor {
                                              const ItemFilter& filter = {});
   float score(const std::string& user, const std::string& item) const;
 
-  // Writes the score of each line of a file, and evaluates the scores as predictions of its
-  // ratings. `columns` are those of the training data. Returns the file's ratings with this model's
-  // ids; unknown users and items get ids from users() and items() on.
+  // Writes the score of each line of a file; `wanted` names the file and receives the output.
+  // Evaluates the scores as predictions of the file's ratings, and puts the metrics into `scored`.
+  // `columns` says which columns held the user, the item and the rating in the training data.
+  // Returns the file's ratings with this model's ids; unknown users and items get ids from users()
+  // and items() on.
   Ratings score(const ColumnNames& columns, const ScoreRequest& wanted, ScoredFile& scored) const;
 
-  const KnownItems& known() const { return known_; }
+  const KnownItems& known() const { return known_; }  // what each user rated or clicked
   const Matrix& rows() const { return rows_; }
   uint32_t users() const { return users_; }
   uint32_t items() const { return rows_.rows - users_; }
@@ -87,7 +95,8 @@ class UserItems : public Predictor {
   float popularity(uint32_t item) const;
 
  private:
-  // Whether anything was learnt about it: in this training, or in one that was resumed.
+  // Whether anything was learnt about the user or item, either in the training run that saved the
+  // model or in an earlier one that it continued.
   bool knows_user(uint32_t user) const {
     return !known_.available() || known_.has_user(user) || user >= kept_users_;
   }
@@ -99,12 +108,14 @@ class UserItems : public Predictor {
   // These two return the id for a name, or Dictionary::kNone if nothing was learnt about it.
   uint32_t user(const std::string& name) const;
   uint32_t item(const std::string& name) const;
-  // Suggests a similar name, for the error message about an unknown one.
+  // Suggests a similar name, for the error message about an unknown one. `kind` is the prefix of
+  // the row's name, "user " or "item ".
   std::string near(const std::string& kind, const std::string& name) const;
   uint32_t known_user(const std::string& name) const;  // like user(), but throws Error if unknown
   // Computes the dot products of each user's row with the rows of all items.
   void products(std::span<float* const> users, std::span<float> out) const;
-  // The `top` best items for the user `name`, given its dot products in `scores`.
+  // The `top` best items for the user `name`, given its dot products in `scores`, without the items
+  // in `left_out`.
   std::vector<Answer> best(const std::string& name, std::span<float> scores, uint32_t top,
                            std::span<const uint32_t> left_out);
   std::vector<uint32_t> items_left_out(const ItemFilter& filter) const;
@@ -116,14 +127,15 @@ class UserItems : public Predictor {
   float rating_of(uint32_t user, uint32_t item, float product) const;
 
   const std::optional<Stars> stars_;
-  const RowLabels labels_;
+  const RowLabels labels_;  // the names of the rows
   const Matrix rows_;
   const KnownItems known_;
   const uint32_t users_;
   // Users and items from these ids on occur only in the data of an earlier run.
   uint32_t kept_users_, kept_items_;
-  std::vector<uint32_t> unknown_items_;
-  std::optional<ItemChoice> item_choice_;  // made on first use, as is the next field
+  std::vector<uint32_t> unknown_items_;  // items about which nothing was learnt
+  // These two are computed on first use. The first estimates which items a user would choose.
+  std::optional<ItemChoice> item_choice_;
   std::optional<bool> users_are_items_;
 };
 

@@ -11,22 +11,26 @@
 namespace hemiola {
 
 struct EarlyStopping {
-  uint32_t best = 0;    // the epoch with the best model, from 1; 0: none was evaluated
+  uint32_t best = 0;    // the epoch with the best model, counted from 1; 0: none was evaluated
   bool learnt = false;  // the last epochs brought no real improvement, so training should stop
 };
 
-// The metric by which models are compared. It is the first metric of the validation data, or the
-// first of all metrics if there are no validation data. REQUIRES: `metrics` is not empty.
+// The metric by which models are compared. It is the first metric of the validation data. Without
+// validation data it is `log_loss` if there is such a metric, and otherwise the first one.
+// REQUIRES: `metrics` is not empty.
 const Metric& deciding(const std::vector<Metric>& metrics);
-// The metric as a distance from a perfect model, so that lower is always better.
+// Converts the metric so that lower is always better: a loss or an RMSE stays as it is, and any
+// other value, such as an accuracy, is subtracted from 1.
 double error_of(const Metric& metric);
 
-// A task with a unique optimum, such as the Lasso, has the metric `to_gain`, which is the fraction
-// by which its objective can still fall. For such a task the last epoch is the best, and the run
-// ends when that metric is almost 0. Returns whether the epoch has that metric and it is not yet
-// that small.
+// A training problem with a unique optimum, such as the Lasso, reports the metric `to_gain`, which
+// is the fraction by which its objective can still fall. For such a problem the last epoch is the
+// best, and training ends when `to_gain` is almost 0. Returns true if the results of `epoch`
+// include `to_gain` and it is still too large to stop.
 bool is_unsolved(const EpochRecord& epoch);
 
+// Decides from the results of all epochs so far, in order. An improvement counts as real if it
+// lowers error_of() by more than 0.1 %.
 EarlyStopping early_stopping_of(std::span<const EpochRecord> epochs);
 
 }  // namespace hemiola

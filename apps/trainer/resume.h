@@ -1,5 +1,7 @@
-// Whether a built-in model may continue from a checkpoint or a saved model, and what it needs from
-// that source to read its data in the same way as before.
+// Decides whether the training of one of Hemiola's built-in models may continue from a checkpoint
+// or a saved model, and reads from that source what is needed to interpret the data in the same way
+// as before. A Job holds the settings of the training that is about to start, and a Manifest
+// describes the contents of a checkpoint or a saved model.
 #pragma once
 
 #include <string>
@@ -10,20 +12,24 @@
 namespace hemiola {
 
 // Throws Error, with one sentence that names the setting, if the checkpoint that `manifest`
-// describes is of a different model or differs in a setting that decides what is learnt. The
-// numbers of nodes, workers and epochs may differ, and so may the settings of [sync], which say how
-// workers synchronise. A saved model only has to be of the same kind.
+// describes is of a different kind of model than `job`, or differs from it in a setting that
+// affects what is learnt. The numbers of nodes, workers and epochs may differ, and so may the
+// settings `sync.*`, which say how workers synchronise. If `manifest` describes a saved model, only
+// the kind of model (the setting model.kind) must be the same.
 void require_fits(const Manifest& manifest, const Job& job);
 
-// Decides whether a resumed run continues or starts its epochs again, for the callback
-// Description::on_resume. `other_data` says that the data differ from those of the checkpoint. It
-// also checks the settings that were chosen from the data. These can differ only when the nodes
-// coordinate through etcd, where a node loads its data before it knows the checkpoint.
+// Decides whether a resumed run continues at the checkpoint's epoch or counts its epochs from the
+// beginning again. The result is for the callback Description::on_resume. `other_data` says that
+// the data differ from those of the checkpoint, `loaded` is the model with its loaded data, and
+// `plan` says how long to train. It throws Error if a setting whose value was chosen automatically
+// from the data differs from the checkpoint's. That can happen only when the nodes coordinate
+// through etcd, where a node loads its data before it knows the checkpoint.
 ResumeChoice choose_how_to_resume(const Manifest& checkpoint, bool other_data, const Job& job,
                                   const LoadedTask& loaded, const TrainingPlan& plan);
 
-// The names of rows, the named numbers that the model saved about its data (Task::facts()) and the
-// settings in a checkpoint; nothing if the path is empty.
+// Reads what a resumed run inherits from the checkpoint at this path: the names of the rows of the
+// model's parameter matrices (such as user ids), the statistics that the model has saved about its
+// data (such as the mean rating), and the settings. The result is empty if the path is empty.
 Learnt learnt_before(const std::string& checkpoint);
 
 }  // namespace hemiola

@@ -1,6 +1,8 @@
-// Trains a built-in model. This is an ordinary program on the public API: it declares the tables of
-// a Task, which is a model with its data (models/task.h), and then trains, evaluates and stops
-// early in a loop over Run::epochs().
+// Trains one of the models that come with Hemiola. The trainer uses only the public API, as a
+// user's program would. It declares the tables (matrices of parameters) of a Task, which is a model
+// with its data (models/task.h), and then trains, evaluates and stops early in a loop over
+// Run::epochs(). A Job holds the user's settings, a LoadedTask is a Task with its data in memory,
+// and a Run is a worker's handle on the running job.
 #pragma once
 
 #include <cstdint>
@@ -15,7 +17,7 @@ namespace hemiola {
 struct TrainingPlan {
   uint32_t epochs = 1;          // at most, if it stops early
   bool stops_early = false;     // it ends when the model gets no better, and keeps the best one
-  uint32_t evaluate_every = 1;  // 0: only after the last epoch
+  uint32_t evaluate_every = 1;  // in epochs; 0: only after the last epoch
 
   // Epochs count from 0.
   bool is_last(uint32_t epoch) const { return epoch + 1 == epochs; }
@@ -25,34 +27,37 @@ struct TrainingPlan {
 };
 TrainingPlan training_plan(const Job& job, const LoadedTask& loaded);
 
-// Returns `config` with the job's settings for the engine added. The caller uses the argument to
-// say where output goes.
+// Returns `config` with those of the job's settings added that concern Hemiola's runtime and not
+// the model or the data. The caller sets fields of `config` beforehand to say where output goes.
 Config config_for(const Job& job, Config config = {});
 
 // Details that the trainer needs only for its messages to the user.
 struct TrainerNotes {
-  double load_seconds = 0;
+  double load_seconds = 0;      // how long it took to load the data
   bool on_one_machine = false;  // all nodes share a machine, so one process would be faster
-  // A clause that tells the user why the rows are distributed over the nodes instead of replicated.
+  // A clause that tells the user why the tables' rows are distributed over the nodes, instead of
+  // each node having a replica of the whole model.
   std::string why_tables = {};  // empty unless the model was too large for replicas
 };
 
-// Declares the task's tables and describes the run, and returns the blocks of an epoch. It is the
-// first part of train(), for callers that have a training loop of their own.
+// Declares the task's tables, and gives `run` a description of the model and the data for its
+// output. Returns how an epoch is divided into blocks, the parts of the data that are assigned to
+// workers. This function is the first part of train(), for callers that have a training loop of
+// their own.
 BlockPlan declare_training(Run& run, const Job& job, const LoadedTask& loaded,
                            const TrainerNotes& notes = {});
 
-// The work of one worker. `loaded` is the Task with its data in memory. `job` and `loaded` must
-// live until the run has ended.
+// Runs one worker's training loop. `job` and `loaded` must live until the run has ended.
 void train(Run& run, const Job& job, const LoadedTask& loaded, const TrainerNotes& notes = {});
 
 // Returns the code that each node runs. It reads the job's data, or fetches them from another node,
 // and trains on them.
 Program training_program(const Job& job);
 
-// Returns a text for the user that names the data on which the metrics were computed. It replaces
-// LoadedTask::evaluated_on when the metrics were also used to choose something, such as "the best
-// epoch" (`chosen`). The user's test data are then no longer held out, and the text says so.
+// Returns a text for the user that names the data on which the metrics were computed. Use it
+// instead of the usual text, LoadedTask::evaluated_on, when the metrics were also used to choose
+// something. `chosen` says what, for example "the best epoch". The user's test data are then no
+// longer held out, and the text says so.
 std::string evaluated_and_chosen_on(const Job& job, const LoadedTask& loaded,
                                     const std::string& chosen);
 

@@ -15,7 +15,8 @@ namespace hemiola {
 
 struct TrialRun {
   std::vector<EpochRecord> epochs;  // the times and metrics of each complete epoch
-  // The evaluated epoch whose model `hemiola train` would keep.
+  // The epoch whose model the command `hemiola train` would save: the best one if the job uses
+  // early stopping, and otherwise the last one that was evaluated. Empty if there is none.
   std::optional<EpochRecord> result;
   std::string failed;  // why training failed; empty if it did not
 };
@@ -24,7 +25,8 @@ struct TrialRun {
 // second. The trial ends when it returns false.
 using ShouldContinue = std::function<bool(std::span<const EpochRecord>)>;
 
-// `loaded` holds the job's data and its model's training code. `events` gets only Progress events.
+// `loaded` holds the job's data and its model's training code. Of the events that training emits,
+// only Progress (the periodic update on the current epoch) is forwarded to `events`.
 // REQUIRES: the job has one node.
 TrialRun run_trial(const Job& job, const LoadedTask& loaded, const ShouldContinue& should_continue,
                    EventStream& events);

@@ -23,7 +23,7 @@ using Point = std::vector<double>;
 // from then on.
 inline constexpr double kNoValue = std::numeric_limits<double>::infinity();
 
-// Whether `value` is lower by at least 0.05 %. Smaller differences are treated as noise.
+// Whether `value` is lower than `than` by at least 0.05 %. A smaller difference counts as noise.
 inline bool is_less(double value, double than) {
   return than == kNoValue ? value < than : value < than - 5e-4 * std::abs(than);
 }

@@ -1,7 +1,7 @@
-// `hemiola tune`: hyperparameter search. Each model lists the settings worth searching and their
-// ranges (Model::searched). A coordinate search (search.h) moves through them on a logarithmic
-// scale, and each trial trains the model and evaluates it on held-out data. Trials that fall far
-// behind the best one are stopped early.
+// `hemiola tune`: hyperparameter search. Each built-in model lists the settings worth searching and
+// their ranges (Model::searched). A coordinate search (search.h) varies one setting at a time on a
+// logarithmic scale, and each trial trains the model and evaluates it on held-out data. Trials that
+// fall far behind the best one are stopped early.
 #pragma once
 
 #include <cstdint>
@@ -16,28 +16,31 @@
 
 namespace hemiola {
 
+// The result of a search.
 struct Tuned {
   struct Trial {
     std::vector<std::string> settings;  // in addition to the job's: "train.learning_rate=0.12"
-    // the metric on held-out data; its name is empty if training failed
+    // The metric on held-out data. Its name is empty if training failed.
     Metric quality;
   };
   Trial first, best;  // the first one has the job's own settings
   uint32_t trials = 0;
-  uint32_t epochs = 0;       // the limit per trial, set to fit the time budget; 0: no limit
-  std::string evaluated_on;  // "9966 held-out ratings"
+  uint32_t epochs = 0;  // the limit per trial, set to fit the time budget; 0: no limit
+  // Describes the held-out data, for example "9966 held-out ratings".
+  std::string evaluated_on;
 };
 
 // Returns the fraction of the time budget that has been used. The search ends at 1.
 using TimePassed = std::function<double()>;
 
-// Searches the settings that the user has not set. Trials run in this process, whatever the job
-// says about nodes. They write no files. Each emits a TrialFinished event to `events`, and each new
-// best result prints a line. Throws Error if there is nothing to search, no held-out data, or no
-// trial that succeeded.
+// `text` describes the training job as the user wrote it, as a list of settings. This searches the
+// settings that the user has not set. Trials run in this process, whatever the job says about
+// nodes. They write no files. Each emits a TrialFinished event to `events`, and each new best
+// result prints a line. Throws Error if there is nothing to search, no held-out data, or no trial
+// that succeeded.
 Tuned tune(const JobText& text, const TimePassed& passed, EventStream& events);
 
-// The same job with the best settings.
+// The job that `text` describes, with the settings of the best trial added.
 Job tuned_job(JobText text, const Tuned& tuned);
 
 std::string result_text(const Tuned& tuned);  // for people: "result:  rmse 0.88 on ..."

@@ -1,12 +1,14 @@
-// Small training programs for the tests of `hemiola sim RUN`.
+// Small training programs for the tests of `hemiola sim RUN`, the command that predicts how fast a
+// finished training run would be on other machines.
 //
 // A test runs one of these programs in the simulator, and makes a prediction for other machines
-// from the record of that run. It then runs the same program on those machines, again in the
-// simulator, and compares the throughput with the prediction. All times are those of the
-// simulator's virtual clock, so the results do not depend on the computer that runs the test.
+// from the *record* of that run (its measurements of time and traffic). It then runs the same
+// program on those machines, again in the simulator, and compares the throughput with the
+// prediction. All times are those of the simulator's virtual clock, so the results do not depend on
+// the computer that runs the test.
 //
-// The programs learn nothing. They only call the engine as real training programs do. Every worker
-// (training thread) of a job runs the same program.
+// The programs learn nothing. They only call the engine (Hemiola's library, through the class Run)
+// as real training programs do. Every worker (training thread) of a job runs the same program.
 #pragma once
 
 #include <functional>
@@ -23,13 +25,14 @@ namespace hemiola::whatif {
 // and a mini-batch in the other programs. Each example takes 1 ms, so this takes 10 ms.
 inline constexpr size_t kExamplesPerStep = 10;
 inline constexpr uint32_t kMicroBatchesPerBatch = 6;
-// The size of the dense model. A prediction simulates a model of this size with a smaller one whose
-// bytes count several times (Simulation::Miniature), so the tests cover that mechanism too.
+// The size of the dense model. For a model of this size, a prediction simulates a smaller model and
+// counts each of its bytes several times (Simulation::Miniature), so the tests cover that mechanism
+// too.
 inline constexpr size_t kParameters = 70'000;
 inline constexpr double kOptimizerSeconds = 3e-3;  // for one update of the dense model
 
-// Calls `train` in each of so many epochs, and finishes the run. With 0 epochs it calls `train`
-// once, outside of Run::epochs(), so that the record has no complete epoch.
+// Calls `train` once in each of `epochs` epochs, and finishes the run. With 0 epochs it calls
+// `train` once, outside of Run::epochs(), so that the record has no complete epoch.
 inline void train_and_finish(Run& run, int epochs, const std::function<void()>& train) {
   if (epochs == 0) {
     train();
@@ -39,7 +42,7 @@ inline void train_and_finish(Run& run, int epochs, const std::function<void()>& 
   run.finish();
 }
 
-// Stands for a worker's update of its own copy of the model. Each worker makes another change,
+// Stands for a worker's update of its own copy of the model. Each worker makes a different change,
 // because the engine does not spend time on averaging copies that are equal.
 inline void update_own_copy(const Run& run, std::vector<float>& weights) {
   weights[0] += static_cast<float>(1 + run.id());
@@ -54,8 +57,9 @@ struct MicroBatchTraining {
 
 // Data-parallel training of a dense model, with the calls that a PyTorch job makes. Each batch is
 // cut into micro-batches, which are divided among the workers. By default the engine sums their
-// gradients in every batch ("exact steps"). If the job's synchronisation scheme averages models, as
-// "gossip" does, each worker instead updates its own copy of the model ("local steps").
+// gradients in every batch ("exact steps"). If the job's synchronisation scheme (its method of
+// sharing what workers learn) averages models, as "gossip" does, each worker instead updates its
+// own copy of the model ("local steps").
 inline std::function<void(Run&)> micro_batch_program(MicroBatchTraining training) {
   return [=](Run& run) {
     std::vector<float> values(kParameters, 1.0F);  // serve as both the weights and the gradient

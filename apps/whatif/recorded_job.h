@@ -1,9 +1,14 @@
-// Predicts the throughput of a built-in model by simulating the job itself.
+// Predicts the throughput that an earlier training job would reach with other nodes, other links or
+// another *scheme* (method of synchronising the model), by simulating the job itself. The input is
+// the job's *record*, the file of settings and measurements that it has written.
 //
-// Under "rotate" and "merge" the messages depend on the data, so the stand-in program of replay.h
-// cannot imitate them. But the record of a built-in model has the settings of its job, including
-// the paths of its data. So the simulator trains the real model on the real data, with the recorded
-// computing time per example, until the throughput is known. It does not evaluate or save anything.
+// Usually such predictions simulate a stand-in program that needs no data (replay.h). That fails
+// for two schemes whose messages depend on the data: "rotate", which moves groups of parameter rows
+// to the node that needs them, and "merge", a local SGD that combines frequently used rows more
+// often. But if the job has trained one of Hemiola's built-in models, its record has all its
+// settings, including the paths of its data. So the simulator trains the real model on the real
+// data, with the recorded computing time per example, until the throughput is known. It does not
+// evaluate or save anything.
 //
 // The record may come from a stranger (SECURITY.md). Only settings that describe the model, its
 // training and the reading of its data are taken from it, so a simulation writes no file and opens
@@ -22,24 +27,29 @@ namespace hemiola::whatif {
 
 class RecordedJob {
  public:
-  // Throws Error if the settings are invalid, or if the data are missing or no regular files.
+  // `facts` is the part of the record with the settings, and `profile` summarises its measurements.
+  // Throws Error if the settings are invalid, or if a data file is missing or not a regular file.
   RecordedJob(const record::RunFacts& facts, const RunProfile& profile);
 
-  // The settings that name the data, such as "/data/ratings.txt". Empty for generated data.
+  // The paths of the data, such as "/data/ratings.txt". Empty if the job generates synthetic data.
   const std::vector<std::string>& data() const { return data_; }
   uint64_t data_bytes() const { return data_bytes_; }
 
-  // The job under this scheme, which may be "auto". Throws Error if the scheme does not fit it.
+  // Returns the job's settings for this scheme and number of nodes. The scheme "auto" leaves the
+  // choice to Hemiola. Throws Error if the scheme does not fit it.
   Job job_for(const Scheme& scheme, size_t nodes) const;
 
-  // Equal arguments give equal results. Throws Error if the data cannot be read, or if the
-  // simulation would need too much memory or time.
+  // `machines` gives the speeds of the simulated nodes and of their links. Equal arguments give
+  // equal results. Throws Error if the data cannot be read, or if the simulation would need too
+  // much memory or time.
   Throughput simulate(const Scheme& scheme, const Machines& machines) const;
 
  private:
   void add_data(const std::string& paths);
 
-  JobText settings_;  // without those of [sync] and [cluster]
+  // The settings from the record, without the sections [sync] (the scheme) and [cluster] (the
+  // nodes).
+  JobText settings_;
   double examples_per_step_;
   std::vector<std::string> data_;
   uint64_t data_bytes_ = 0;

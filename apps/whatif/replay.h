@@ -1,10 +1,14 @@
-// Predicts the throughput of a recorded job under one scheme, on any nodes and links.
+// Predicts the throughput of a training job on any nodes and network links, under one *scheme*
+// (method of synchronising the model, such as SSP or local SGD). The prediction is a simulation,
+// called a *replay*, that is based on the times and sizes recorded in an earlier run (RunProfile).
 //
 // The job's own program cannot be used, because it may be written in Python, and would take as long
-// as the real training. In its place the simulator runs a program that makes the same calls of the
-// engine, and lets the recorded times pass where the original computed. The protocols are the real
-// ones. The model is a miniature (Simulation::Miniature), so that its size costs neither memory nor
-// time, and the simulation ends as soon as it has measured a few cycles of the steady state.
+// as the real training. In its place the simulator runs a program that makes the same calls to
+// Hemiola's library, and advances the simulated time by the recorded amount wherever the original
+// computed. The protocols are the real ones. The model is small, but the simulated network and
+// processors treat each of its floats as several (Simulation::Miniature), so the real model's size
+// costs neither memory nor time. The simulation ends as soon as it has measured a few *cycles* of
+// the steady state, in each of which the workers exchange their models once.
 //
 // At the end of an epoch all workers wait for each other, and average their models if they differ.
 // So the program has epochs of the recorded length, if that is known. A long epoch would take too
@@ -20,23 +24,27 @@ namespace hemiola::whatif {
 
 // What communication costs in the replay.
 struct Costs {
-  // The processor time for messages, bytes and calls, relative to that of a typical machine.
+  // The processor time for messages, their bytes and calls to the library, relative to that of a
+  // typical machine.
   double overhead = 1;
-  // The size of the messages of tables, relative to that for rows that are chosen uniformly.
+  // A factor for the size of the messages that carry rows of parameter tables. It is 1 if workers
+  // choose rows uniformly at random, and less if they use some rows more often than others.
   double row_traffic = 1;
 };
 // The processor time for sending or receiving a byte, at an overhead of 1.
 inline constexpr double kTypicalNsPerByte = 0.5;
-// What the simulator gets as the rate of a link that has no limit.
+// The bandwidth that the simulator uses for a link that has no limit.
 inline constexpr double kUnlimitedBytesPerSecond = 1e12;
 
+// The hardware to predict for: the computing speed of each node, and the bandwidth and latency of
+// the network.
 struct Machines {
   std::vector<NodeSpeed> nodes;
   Link link;
 };
 
-// Equal arguments give equal results. Throws Error if the scheme does not fit the job, or if a few
-// of its cycles have too many steps to be simulated.
+// Equal arguments give equal results. Throws Error if the job cannot use the scheme, or if a few of
+// its cycles have too many steps to be simulated.
 Throughput replay(const RunProfile& job, const Scheme& scheme, const Machines& machines,
                   const Costs& costs);
 

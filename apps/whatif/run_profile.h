@@ -1,10 +1,14 @@
-// What a replay needs to know about a recorded run: how long its steps took on each node, how large
-// its model is, how fast its links were, and which throughput it reached.
+// A training run writes a *record*, a file of its settings and measurements. A *replay* simulates
+// that run with a stand-in program, to predict its throughput on other nodes or under another
+// *scheme* (method of synchronising the model). This is what a replay needs from the record: how
+// long its steps took on each node, how large its model is, how fast its links were, and which
+// throughput it reached.
 //
-// The beginning and the end of a run are not typical of it. Caches are cold, "diloco" starts with
-// exact steps, and averaging schemes end with an exact mean. So the figures come from the *steady
-// part*, in which about the middle three quarters of the examples were trained. If the run has
-// two or more epochs, the steady part lasts for a whole number of them, so it includes their ends.
+// The beginning and the end of a run are not typical of it. Caches are cold, the scheme "diloco" (a
+// local SGD) starts with synchronous steps, and all schemes that average the workers' copies of the
+// model end by taking the mean of all copies. So the figures come from the *steady part*, in which
+// about the middle three quarters of the examples were trained. If the run has two or more epochs,
+// the steady part lasts for a whole number of them, so it includes their ends.
 #pragma once
 
 #include <cstdint>
@@ -18,26 +22,30 @@
 
 namespace hemiola::whatif {
 
-// The name for exact steps, which a program with micro-batches takes unless its scheme averages.
+// The scheme name for *exact steps*: synchronous steps in which the nodes divide a batch into
+// *micro-batches* and sum their gradients. A program that loops over micro-batches takes such
+// steps, unless its scheme averages copies of the model.
 inline constexpr std::string_view kExact = "exact";
 
 // A replay simulates every micro-batch of many batches, so larger batches would take too long.
 inline constexpr uint32_t kMaxMicroBatches = 4096;
 
-// A synchronisation scheme, and further settings of the section [sync] as "key=value".
+// A synchronisation scheme, and its further settings (the section [sync] of the configuration) as
+// "key=value".
 struct Scheme {
   std::string name;
   std::vector<std::string> settings = {};
 
   bool operator==(const Scheme&) const = default;
-  // The number of a worker's steps between two exchanges, such as 8 for "local(8)".
+  // The number of a worker's steps between two exchanges with other workers, such as 8 for
+  // "local(8)", which is local SGD that averages every 8 steps.
   uint32_t period() const;
 };
 
 // The speed of one worker. As in the record, a micro-batch counts as a step.
 struct NodeSpeed {
-  double step_seconds = 0;       // the mean, including stalls
-  double optimizer_seconds = 0;  // after the last micro-batch of a batch
+  double step_seconds = 0;       // the mean, including unusually long pauses
+  double optimizer_seconds = 0;  // the optimizer's update after the last micro-batch of a batch
   // Samples of the duration of a step, divided by their mean. There is at least one.
   std::vector<double> variation = {1};
 };
@@ -47,37 +55,44 @@ struct Link {
   double latency = 0;           // one way, in seconds
 };
 
-// Of the whole job, without the time for evaluations and checkpoints.
+// The throughput of the whole job, without the time for evaluations and checkpoints.
 struct Throughput {
   double examples_per_second = 0;
-  double computing_share = 0;  // of the time of all workers
-  double bytes_per_example = 0;
+  double computing_share = 0;    // the fraction of all workers' time that they compute
+  double bytes_per_example = 0;  // sent over the network
 };
 
-// All tables on the parameter server, taken as one.
+// All tables (matrices of parameters) on the parameter server, taken as one.
 struct TableTraffic {
   double rows = 0;
-  double dim = 0;
+  double dim = 0;            // the mean number of floats in a row
   double rows_per_step = 0;  // that a worker reads; 0 if the job has no such tables
 };
 
 struct RunProfile {
   Scheme scheme;
-  // False under "rotate" and "merge", whose messages depend on the data and not only on the model.
+  // False under two schemes whose messages depend on the data and not only on the model: "rotate",
+  // which moves groups of rows to the node that needs them, and "merge", a local SGD that combines
+  // frequently used rows more often.
   bool scheme_is_replayable = true;
-  bool ends_on_failure = false;  // cluster.on_loss = "end", under which rows have no backup
-  bool had_fixed_nodes = true;   // no node has failed, left or joined
+  // The job ends if a node fails (cluster.on_loss = "end"), so rows have no backups on other nodes.
+  bool ends_on_failure = false;
+  bool had_fixed_nodes = true;  // no node has failed, left or joined
   // Every node was present in nearly all of the steady part, so any that failed was soon replaced.
   bool had_all_nodes = true;
 
   uint32_t workers = 1;        // in each node
   uint32_t micro_batches = 0;  // in a batch; 0 if the program has no loop over micro-batches
   double examples_per_step = 0;
-  double steps_per_block = 0;  // of data; 0 if the program does not ask the scheduler for blocks
-  uint32_t epochs = 0;         // that the run has completed
+  // A block is a part of the data that the leader assigns to a worker. This is 0 if the program
+  // does not use blocks.
+  double steps_per_block = 0;
+  uint32_t epochs = 0;  // that the run has completed
   // The mean number of steps that all workers together made in an epoch; 0 if none was completed.
   double steps_per_epoch = 0;
+  // The number of floats that are averaged or summed as a whole, instead of being read row by row.
   uint64_t dense_values = 0;
+  // Whether exact steps sum their gradients as 64-bit fixed-point numbers or as 32-bit floats.
   SumPrecision precision = SumPrecision::fixed64;
   TableTraffic tables;
 
@@ -88,11 +103,12 @@ struct RunProfile {
   // upper bound on the cost of a byte.
   std::optional<double> most_ns_per_byte;
 
-  // The end of a run's only epoch lies outside of the steady part.
+  // Whether the steady part includes the end of an epoch, which it does not in a run of one epoch.
   bool has_measured_epoch_ends() const { return epochs >= 2; }
   // The node with the median speed; of two, the faster one.
   const NodeSpeed& typical_node() const;
-  // Whether it says what a step exchanges, which the stand-in program of replay.h must know.
+  // Whether the profile says how much a step sends, which the stand-in program of replay.h must
+  // know.
   bool has_traffic() const { return dense_values > 0 || tables.rows_per_step > 0; }
 };
 

@@ -1,15 +1,21 @@
-// Answers "how fast would this run be on other machines, and under which scheme?" from its record.
+// Answers "how fast would this run be on other machines, and under which scheme?" for a training
+// run. A *scheme* is a method of synchronising the model, such as SSP or local SGD. The answer is
+// based on the run's *record*, the file with its settings and measurements.
 //
 // The record has the computing times and the size of the model, but not what a message costs the
-// processor. So the run is first replayed as it was (replay.h), and that cost is chosen such that
-// the replay has the measured throughput. Then every scheme that fits the job is replayed on the
-// machines in question:
+// processor. So the run is first *replayed* as it was, that is, simulated with a stand-in program
+// that takes the recorded times (replay.h). The cost of a message is chosen such that the replay
+// has the measured throughput. Then every scheme that the job can use is replayed on the machines
+// in question:
 //
 //   const Answer answer = what_if(record::read_record("runs/train/3"), {.nodes = 16});
 //   print(answer.ranking[0].scheme.name, answer.ranking[0].throughput.examples_per_second);
 //
-// A built-in model under "rotate", "merge" or "shared" is not replayed. Its job is simulated itself
-// (recorded_job.h), provided that its data are still there.
+// Three schemes cannot be replayed: "rotate", which moves groups of parameters to the node that
+// needs them, "merge", a local SGD that combines frequently used parameters more often, and
+// "shared", in which the threads of one process update the same memory. If the run has trained one
+// of Hemiola's built-in models under such a scheme, the simulator runs the real training code
+// instead (recorded_job.h), provided that the training data are still there.
 //
 // The answer is about time only. The schemes also differ in how much they learn from an example.
 #pragma once
@@ -31,11 +37,13 @@ struct Question {
   std::optional<uint32_t> nodes = {};
   // The nominal rate of each node's link, a part of which goes to the headers of TCP and Ethernet.
   std::optional<double> bytes_per_second = {};
-  std::optional<double> latency = {};
-  // By node: it takes this many times as long as RunProfile::typical_node().
+  std::optional<double> latency = {};  // one way, in seconds
+  // Maps a node's number to how many times as long it takes for a step as the recorded node of
+  // median speed (RunProfile::typical_node()).
   std::map<uint32_t, double> slow_nodes = {};
-  // As "key=value". Each sync.scheme adds a candidate, and the other settings of [sync] apply to
-  // these candidates. Without a sync.scheme, they make a candidate of the recorded scheme.
+  // Settings of the configuration's section [sync], as "key=value". Each value of sync.scheme adds
+  // a scheme to those that are compared, and the other settings apply to these added schemes. If
+  // there is no sync.scheme, the recorded scheme is added with these settings.
   std::vector<std::string> settings = {};
 };
 
@@ -46,19 +54,19 @@ struct Prediction {
 
 struct Answer {
   Question question;
-  RunProfile profile;
-  Machines machines;
-  Costs costs;
+  RunProfile profile;  // the times and sizes that were taken from the record
+  Machines machines;   // the nodes and links for which the predictions are made
+  Costs costs;         // what communication costs in the replays
   // The prediction for the run as it was, if it can be replayed. The costs are fitted to it.
   std::optional<Throughput> replayed;
   std::vector<Prediction> ranking;  // the fastest first; not empty
 
-  bool simulates_job = false;          // the job itself was simulated, and `costs` does not apply
+  bool simulates_job = false;          // the real training code was run; `costs` does not apply
   std::vector<std::string> data;       // the paths that the simulated job has read
   std::vector<std::string> omissions;  // sentences on what could not be simulated, and why
 };
 
-// Gets a line of text before each part of the work that may take seconds.
+// A callback that gets a progress message before each part of the work that may take seconds.
 using Progress = std::function<void(const std::string&)>;
 
 // Throws Error if the question is invalid, or if the record allows no prediction.

@@ -1,5 +1,7 @@
-// Presents the answer of what_if(): for people as a table that is followed by its assumptions, and
-// for programs as JSON (docs/guides/what-if.md).
+// Formats the answer of what_if(), which predicts from the measurements of a training run how fast
+// it would be on other machines and with other methods of synchronisation. For people the answer is
+// a table of the predictions, followed by the assumptions behind them, and for programs it is JSON
+// (docs/guides/what-if.md).
 #pragma once
 
 #include <string>
@@ -9,7 +11,7 @@
 
 namespace hemiola::whatif {
 
-// `run` is the name under which the user knows the run.
+// `run` is the name under which the user knows the measured run.
 std::string answer_text(const std::string& run, const Answer& answer);
 Json answer_json(const std::string& run, const Answer& answer);
 

@@ -1,4 +1,5 @@
-// Times the rounds of an all-reduce, with the same code for Hemiola and for the other libraries.
+// Times repeated all-reduces, with the same code for Hemiola and for the communication libraries
+// that the benchmarks compare it with. A *round* is one complete all-reduce of a buffer.
 #pragma once
 
 #include <algorithm>
@@ -10,18 +11,22 @@
 
 namespace hemiola::bench {
 
+// The time that one round takes, in microseconds.
 struct Rounds {
-  double median_us = 0;
-  double least_us = 0;
-  double cpu_us = 0;  // of this process, per round
+  double median_us = 0;  // wall-clock time
+  double least_us = 0;   // wall-clock time of the fastest round
+  double cpu_us = 0;     // mean CPU time of this process
 };
 
-// Depends only on the size, so that all nodes run the same number of rounds.
+// How many rounds to time for a buffer of `bytes` bytes. It depends only on that size, so that all
+// nodes run the same number of rounds.
 inline size_t rounds_for(size_t bytes) {
   const size_t wanted = (size_t{256} << 20) / (bytes + (64 << 10));
   return std::clamp<size_t>(wanted, 11, 500);
 }
 
+// Calls `round`, which does one all-reduce of `bytes` bytes, a few times to warm up and then
+// rounds_for(bytes) times to measure it.
 template <class Round>
 Rounds time_rounds(size_t bytes, Round&& round) {
   const auto cpu = [] {

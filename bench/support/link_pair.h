@@ -1,5 +1,5 @@
 // For network benchmarks: runs two processes that talk to each other, either as two Hemiola nodes,
-// or over a bare socket as the baseline for comparison.
+// or over a *bare* socket, without Hemiola's network layer, as the baseline for comparison.
 #pragma once
 
 #include <fcntl.h>
@@ -22,7 +22,7 @@
 
 namespace hemiola::bench {
 
-using net::Over;
+using net::Over;  // the transport: Unix sockets or TCP
 
 inline double seconds_now() {
   using namespace std::chrono;
@@ -30,10 +30,11 @@ inline double seconds_now() {
 }
 
 // Whether the two processes share one core or have one each. They are pinned because waking an idle
-// core costs several times what the transport does, so the system's choice would dominate the
-// result.
+// core takes several times as long as passing a message, so the operating system's choice of cores
+// would dominate the result.
 enum class Cores { one, two };
 
+// Pins the calling process, whose number `process` is 0 or 1, to its core.
 inline void pin(Cores cores, uint32_t process) {
   cpu_set_t set;
   CPU_ZERO(&set);
@@ -64,7 +65,7 @@ class BareSocket {
     }
   }
 
-  // Sleeps until there are data; returns 0 at the end.
+  // Sleeps until there are data; returns 0 when the connection is closed or broken.
   size_t read_some(char* into, size_t size) {
     for (;;) {
       sleep();
@@ -79,6 +80,7 @@ class BareSocket {
     epoll_event event{};
     ::epoll_wait(epoll_.get(), &event, 1, -1);
   }
+  // Sets the epoll events for which sleep() waits.
   void want(uint32_t events) {
     epoll_event event{};
     event.events = events;
@@ -131,7 +133,9 @@ inline void bare_pair(Over over, Cores cores, const std::function<void(BareSocke
 }
 
 // Runs node 0 here, with `near` as its worker, and node 1 in a child process, with `far`. A
-// WorkerPort is a worker's interface to its node. The nodes run the minimal protocols of net/toy.h.
+// WorkerPort is a worker's interface to its node. The nodes do not train. They run the minimal
+// state machines of net/toy.h, which only connect, echo messages and end the job. `tls` says
+// whether to encrypt.
 inline void node_pair(Over over, Cores cores, net::TlsSettings::Use tls,
                       const std::function<void(WorkerPort&)>& near,
                       const std::function<void(WorkerPort&)>& far) {

@@ -1,5 +1,5 @@
-// Real node processes for benchmarks and tests: forks them, connects them over Unix sockets, and
-// returns their measurements through shared memory.
+// Runs the nodes of a job as real processes, for benchmarks and tests. It forks them, connects them
+// over Unix sockets, and returns their measurements through shared memory.
 #pragma once
 
 #include <functional>
@@ -17,20 +17,23 @@ struct Processes {
   uint32_t nodes = 2;
   uint32_t workers = 1;  // on each node
   TableSetup setup;      // the parameter tables that the nodes share
-  // If the workers instead average their own copies (replicas) of the model: its tables, and how
-  // they are averaged.
+  // Alternatively, the workers train their own copies (replicas) of the model and average them.
+  // `replica` then lists the model's tables (matrices), and `average` says how they are averaged.
   std::vector<TableSpec> replica;
   AverageOptions average;
+  // Each worker runs this function if `replica` is not empty, and otherwise `work`. The WorkerPort
+  // is the worker's interface to its node, and the ReplicaSet or TableSet holds the node's replicas
+  // or tables. The function writes its measurements into `figures`, an array of 64 numbers that the
+  // workers of a node share.
   std::function<void(WorkerPort&, ReplicaSet&, std::span<double> figures)> work_on_replicas;
-  // Each worker runs this if it is set, and otherwise work_on_replicas. It writes its measurements
-  // into `figures`, of which each node has 64.
   std::function<void(WorkerPort&, TableSet&, std::span<double> figures)> work;
 };
 
-// Returns the figures of each node; empty if a node failed, which stderr explains.
+// Runs the job, and returns the `figures` of each node. If a node fails, the result is empty and
+// the reason is printed on stderr.
 std::vector<std::vector<double>> try_run(const Processes& processes);
 
-// The same, but ends the benchmark if a node fails.
+// The same, but exits the process if a node fails.
 std::vector<std::vector<double>> run(const Processes& processes);
 
 }  // namespace hemiola::bench

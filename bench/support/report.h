@@ -1,4 +1,5 @@
-// Prints results in lines that both people and bench/compare.py can read.
+// Helpers for benchmarks: clocks, and a way to print results in lines that both people and the
+// script bench/compare.py can read.
 #pragma once
 
 #include <chrono>
@@ -16,6 +17,7 @@ inline void result(const std::string& name, double value, const char* unit,
   std::fflush(stdout);
 }
 
+// Real time since an arbitrary fixed moment.
 inline double wall_seconds() {
   return std::chrono::duration<double>(std::chrono::steady_clock::now().time_since_epoch()).count();
 }

@@ -1,4 +1,5 @@
-// What two_towers.cc and dense.cc share: their arguments, and a reader of ratings.
+// Code that the example programs two_towers.cc and dense.cc share: the parsing of their
+// command-line arguments, and a reader for files of users' ratings of items.
 #pragma once
 
 #include <hemiola/hemiola.h>
@@ -10,9 +11,9 @@
 #include <fstream>
 #include <utility>
 
-// Calls `work` in every worker. The arguments from `first` on are settings such as
-// cluster.workers=2. `sim` selects the simulator, where `kill=0.5` kills node 1 after half a
-// second.
+// Runs a training job that calls `work` in every worker, with that worker's handle on the job. The
+// arguments from `first` on are settings such as cluster.workers=2. The argument `sim` runs the job
+// on a simulated cluster, where `kill=0.5` kills node 1 after half a second of simulated time.
 inline void start(char** first, const std::function<void(hemiola::Run&)>& work) {
   hemiola::Config config;
   bool simulated = false;
@@ -47,13 +48,14 @@ inline float dot(std::span<const float> x, std::span<const float> y) {
   return sum;
 }
 
-// The entries of a column of the ratings for a block, which is a range of examples that a worker
-// was assigned.
+// Returns the entries of `all` that belong to `block`, a range of examples that a worker was
+// assigned. `all` is one column of the ratings, such as Data::Ratings::user.
 inline std::span<const uint32_t> part(const std::vector<uint32_t>& all, hemiola::Examples block) {
   return {&all[block[0]], block.size()};
 }
 
-// Lines "user item stars" with numbers as ids. Every tenth line goes to the test set.
+// Reads a file of lines "user item stars", in which users and items are numbers. Every tenth line
+// goes to the test set.
 struct Data {
   struct Ratings {
     std::vector<uint32_t> user, item, stars;

@@ -1,5 +1,6 @@
-// The averaging state machine of a node that leaves the job gracefully. Under the averaging schemes
-// each worker trains a *replica*, which is its own copy of the whole model.
+// The averaging state machine of a node that leaves the job gracefully. It is used when each worker
+// trains a *replica*, which is its own copy of the whole model, and the workers synchronise by
+// averaging their replicas.
 //
 // A leaving node no longer trains, but its progress should not be lost. It therefore contributes
 // its replicas to the mean of all replicas that is computed when the set of nodes has changed
@@ -13,20 +14,22 @@ namespace hemiola {
 
 class AverageLeaver : public StateMachine {
  public:
-  // `replicas` must outlive this object. REQUIRES: replicas.place().leaves().
+  // `replicas` are those of this node's workers, and must outlive this object.
+  // REQUIRES: this node is leaving (replicas.place().leaves()).
   explicit AverageLeaver(ReplicaSet& replicas)
       : self_(replicas.place().self),
         streams_(replicas.place().parties(), 0, Kind::average_acked),
         mean_(replicas) {}
 
-  // Emits StateReady when this node has the mean, which tells the protocol that manages the set of
-  // nodes that the replicas are handed over. This object must keep running until all nodes have the
-  // mean, because they may need retransmissions.
+  // Handles an event, and adds the resulting messages to `out`. When this node has the mean, it
+  // emits StateReady. The protocol that manages the set of nodes learns from this that the replicas
+  // have been handed over. This object must keep running until all nodes have the mean, because
+  // they may need retransmissions.
   void on(Event& event, Instant now, Outbox& out) override;
 
  private:
   const NodeId self_;
-  // Delivers messages reliably and in order.
+  // Delivers messages reliably and in order, between all remaining and leaving nodes.
   Streams streams_;
   MeanAtStart mean_;
 };

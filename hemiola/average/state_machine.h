@@ -1,12 +1,13 @@
 // The state machine that keeps the workers' replicas of a model close to each other.
 //
-// Under the averaging schemes every worker trains its own copy of the whole model
-// (replicas/replica.h). The schemes differ in who averages with whom and when, which is the task of
-// a Strategy (replicas/strategy.h). This class, of which each node has one, does what all schemes
-// have in common:
+// Under an averaging *scheme*, such as local SGD or gossip, every worker trains its own copy of the
+// whole model, its *replica* (replicas/replica.h). The schemes differ in who averages with whom and
+// when, which is the task of a Strategy (replicas/strategy.h). This class, of which each node has
+// one, does what all schemes have in common:
 //
-// - Steps. After each training step a worker posts a StepCall and blocks. The strategy exchanges
-//   messages as it needs to and then releases the worker, which continues from the averaged values.
+// - Steps. After each training step a worker posts a StepCall (a *call* is a request to this state
+//   machine) and blocks. The strategy exchanges messages as it needs to and then releases the
+//   worker, which continues from the averaged values.
 // - The end of a pass over the data. A worker that has no work left posts an IdleCall and is
 //   then *idle*. The pass ends when all workers of the job are idle and no message is in flight.
 // - The exact mean of all replicas (MeanCall), which is the model that is evaluated and saved.
@@ -15,12 +16,14 @@
 // When the membership (the set of nodes) changes, the replicas are kept and a new state machine is
 // created. It computes the mean of all replicas before any worker continues, and nodes that have
 // joined start from that mean. Under schemes that keep all replicas equal, every node starts from
-// it, because the interrupted round may have reached only some of them. Under the other schemes the
-// replicas stay as they are unless a node leaves (schemes/mean_at_start.h).
+// it, because the interrupted round of averaging may have reached only some of them. Under the
+// other schemes the replicas stay as they are, unless a node leaves: then all are shifted by the
+// same amount, so that their mean does not change (schemes/mean_at_start.h).
 //
-// Replicas that are borrowed from the user's program cannot be read at that moment, because the
-// program may be computing in them. For these, a new state machine starts without a strategy: steps
-// exchange nothing, and an IdleCall completes at once. The first MeanCall makes the replicas equal
+// A replica is *borrowed* if it is kept in the arrays of the user's own training program. Such
+// replicas cannot be read when the membership changes, because the program may be computing in
+// them. For these, a new state machine starts without a strategy: steps exchange nothing, and an
+// IdleCall completes at once. The first MeanCall makes the replicas equal
 // (schemes/mean_in_place.h), and then the strategy begins.
 #pragma once
 
@@ -45,16 +48,17 @@ class AverageStateMachine : public StateMachine {
   // if its options are inconsistent.
   explicit AverageStateMachine(ReplicaSet& replicas, bool membership_changed = false);
 
-  // Turns each replica into a self-contained model, by folding in state that only the strategy
-  // knows, such as push-sum weights and codec residuals. Called before the membership changes,
-  // while no worker runs.
+  // Turns each replica into a self-contained model, by applying state that only the strategy knows,
+  // such as the weights by which the push-sum algorithm divides the values, and compression errors
+  // that have not been sent yet. The next state machine starts from these models. Called before the
+  // membership changes, while no worker runs.
   void prepare_handover();
 
   void on(Event& event, Instant now, Outbox& out) override;
 
-  // Resumes from a checkpoint, before any event: the workers start from what is in their
-  // Replica::rows(). `fields` is the state that the strategy saved with the same settings and
-  // number of nodes, or nullptr to start the strategy afresh.
+  // Resumes from a checkpoint, before any event: the workers start from the parameters that were
+  // loaded into their Replica::rows(). `fields` is the state that the strategy saved with the same
+  // settings and number of nodes, or nullptr to start the strategy afresh.
   // REQUIRES: ReplicaSet::mean() is bitwise equal on all nodes.
   void resume(StateFields* fields);
 
@@ -71,6 +75,7 @@ class AverageStateMachine : public StateMachine {
   void on_step(StepCall& call, Instant now, Outbox& out);
   void on_message(const Envelope& message, Instant now, Outbox& out);
   void on_idle(const Envelope& message);
+  // Tells other nodes which of this node's workers are idle, and ends the pass once all are.
   void announce_idle(Outbox& out);
   void end_pass(Outbox& out);
   // Reports that the workers may start, or first begins the mean that follows a membership change.
@@ -78,10 +83,12 @@ class AverageStateMachine : public StateMachine {
   void end_of_mean_at_start(Outbox& out);
   // Begins the exact mean once all workers of this node have asked for it.
   void try_mean(Outbox& out);
-  // These complete the workers' MeanCalls: after mean_, or after Strategy::merge_all().
+  // These complete the workers' MeanCalls: end_mean() after the all-reduce mean_, and end_merge()
+  // after Strategy::merge_all(). Under the scheme `merge`, merge_all() is used instead of the mean,
+  // and combines the changes that the nodes have made to their replicas.
   void end_mean(Outbox& out);
   void end_merge(Outbox& out);
-  // The same two stages for borrowed replicas.
+  // These begin and complete the exact mean of borrowed replicas, which overwrites them.
   void begin_mean_in_place(Outbox& out);
   void end_mean_in_place(Outbox& out);
   void warn_of_long_waits(Instant now, Outbox& out);

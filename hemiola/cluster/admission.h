@@ -1,4 +1,5 @@
-// Decides whether a node may join a job. The functions are pure, and explain every refusal.
+// Decides whether a node may join a distributed training job. The functions are pure, and explain
+// every refusal.
 #pragma once
 
 #include <map>
@@ -12,13 +13,14 @@ namespace hemiola {
 
 // Returns why the request `join` from node `from` is refused, or nullopt if the node may join. The
 // leader, which is the node that coordinates the job, calls this with its own options as `here`.
-// `joined` holds the requests accepted so far. A rank (the number of a node) that another process
-// has claimed is refused, but the same process may repeat its request.
+// `joined` holds the requests accepted so far. A request for a rank (the number of a node) that
+// another process has claimed is refused, but the same process may repeat its request.
 std::optional<std::string> refusal(const ClusterOptions& here, NodeId from, const Join& join,
                                    const std::map<NodeId, Join>& joined);
 
 // Compares the settings of two nodes, given as lines "key = value", and describes the first
-// difference: "dim = 16 there and dim = 32 here". Empty if there is none.
+// difference: "dim = 16 there and dim = 32 here". `there` has the settings of the joining node, and
+// `here` those of the leader. The result is empty if there is no difference.
 std::string difference(const std::string& there, const std::string& here);
 
 }  // namespace hemiola

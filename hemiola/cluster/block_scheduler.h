@@ -2,11 +2,12 @@
 // visits every block once, and the *plan* (core/block_plan.h) describes the blocks.
 //
 // With dynamic assignment (BlockScheduler), a worker asks for its next block when it needs one, so
-// slow workers do fewer blocks. Which block it gets depends on the plan. If the blocks form a grid
-// and share parameters, as in matrix factorisation, grid.h chooses; only then may a worker stay
-// idle while blocks are left. If the blocks should stay on their nodes (BlockPlan::stays), block b
-// belongs to node b mod N of the N nodes, and a node that has finished its own blocks takes the
-// last ones of another node. Otherwise the worker gets the next block in the order of the pass.
+// slow workers do fewer blocks. Which block it gets depends on the plan. The blocks may form a grid
+// in which those of the same row or column update the same parameters, as in matrix factorisation.
+// Then grid.h chooses, and only then may a worker get no block although some are left. If a block
+// should go to the same node in every pass (BlockPlan::stays), block b belongs to node b mod N of
+// the N nodes, and a node that has finished its own blocks takes the last ones of another node.
+// Otherwise the worker gets the next block in the order of the pass.
 //
 // With fixed assignment (fixed_share), block b belongs to worker b mod P of the P workers, which
 // makes runs reproducible. Only the order of a worker's blocks depends on the seed.
@@ -36,15 +37,16 @@ uint64_t hash_of(const BlockPlan& plan);
 // `in_order` is set.
 std::vector<uint32_t> assignment_order(uint32_t blocks, uint64_t seed, bool in_order = false);
 
-// The fixed blocks of one worker in one pass, in order, without those that are done.
+// The blocks of one worker in one pass under fixed assignment, in order, without those that
+// `progress_log`, the job's list of finished blocks, contains.
 std::vector<uint32_t> fixed_share(uint32_t blocks, uint64_t seed, uint32_t pass, WorkerId worker,
                                   uint32_t workers, bool in_order = false,
                                   const ProgressLog& progress_log = {});
 
 class BlockScheduler {
  public:
-  // The workers of a node have consecutive numbers. `progress_log` is the job's record of finished
-  // blocks, as of the last change of the membership.
+  // The workers of a node have consecutive numbers. `progress_log` lists the finished blocks, as of
+  // the last change of the membership.
   BlockScheduler(std::shared_ptr<const BlockPlan> plan, uint32_t workers, uint32_t workers_per_node,
                  ProgressLog progress_log = {});
 
@@ -52,12 +54,14 @@ class BlockScheduler {
   uint64_t plan_hash() const { return plan_hash_; }
 
   // Returns nullopt if there is no block left for this worker in the pass. The worker has finished
-  // all blocks that it was given, except for the last `holds`. The first request of a pass
-  // determines its seed.
+  // all blocks that it was given, except for the last `holds` of them. The pass is shuffled with
+  // the `seed` of its first request.
   std::optional<uint32_t> next(WorkerId worker, uint32_t pass, uint64_t seed, uint32_t holds = 0);
   // Calls next() up to `most` times. It returns fewer blocks towards the end of the pass, so that
-  // all workers finish at about the same time. If the workers reserve the columns of a grid
-  // themselves, it returns a stripe (grid.h) instead, which may be longer than `most`.
+  // all workers finish at about the same time. If the workers agree among themselves on who uses
+  // which column of a grid (BlockPlan::workers_reserve_columns), it returns a *stripe* instead: the
+  // blocks of the worker's own rows in several columns (grid.h). A stripe may be longer than
+  // `most`.
   std::vector<uint32_t> several(WorkerId worker, uint32_t pass, uint64_t seed, uint32_t holds,
                                 uint32_t most);
   // Whether blocks are left. REQUIRES: the pass is not over.

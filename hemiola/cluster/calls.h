@@ -1,8 +1,9 @@
 // The blocking calls that a worker (a training thread) makes to the cluster state machine of its
-// node (state_machine.h), to get work and to synchronise with the other workers.
+// node (state_machine.h), to get work and to synchronise with the other workers. That state machine
+// tracks which nodes are in the job, and assigns the work.
 //
 // A *membership* is the current set of nodes, and a *pass* visits each *block* (part) of the
-// training data once. Fields marked "out" are results.
+// training data once. Fields marked "out" are results; the worker sets the others.
 //
 // Under each membership, a worker starts with Begin. In each pass it calls NextBlock until it gets
 // no block, and then calls Reduce, which *closes* the pass (records it as complete). It ends with
@@ -44,28 +45,32 @@ struct NextBlock : ClusterCall {
   NextBlock() : ClusterCall(ClusterOp::next_block) {}
   uint32_t pass = 0;
   uint64_t seed = 0;   // determines the order in which blocks are assigned
-  bool fixed = false;  // block b goes to worker b mod workers, for reproducible runs
+  bool fixed = false;  // for reproducible runs: block b goes to worker b mod (number of workers)
   // How the data are divided into blocks. It must be the same on every node. The leader learns it
   // from its own workers.
   std::shared_ptr<const BlockPlan> plan;
-  uint32_t holds = 0;           // how many blocks of the pass the worker has but has not finished
-  uint32_t most = 1;            // the largest number of blocks that it takes at once
-  std::vector<BlockDone> done;  // the blocks that it has finished since its last call
+  uint32_t holds = 0;  // how many blocks of the pass the worker has but has not finished
+  uint32_t most = 1;   // the largest number of blocks that it takes at once
+  // The blocks that it has finished since its last call, each with its numeric results.
+  std::vector<BlockDone> done;
   // If this is set on the leader, no worker gets another block until all have tried to close the
   // pass. The pass then stays open and the workers may continue it, for example after a checkpoint.
   bool pauses = false;
 
-  std::vector<uint32_t> blocks;  // out
-  bool cut = false;              // out: blocks are left, but the job is shutting down or pausing
+  std::vector<uint32_t> blocks;  // out: the numbers of the assigned blocks
+  // Out: the worker was refused a block although some are left, because the job is shutting down or
+  // pausing.
+  bool cut = false;
 };
 
 // Sums `values` over all workers of the job. The order of the additions depends only on the
 // numbers of nodes and workers (sum_tree.h), and every worker gets the same bits. All workers must
-// use the same length and the same `round`, which counts from 0 under each membership.
+// use the same length and the same `round`, which numbers a worker's Reduce calls from 0 under each
+// membership.
 //
-// If `closes` is set, the call also closes that pass and returns its totals, unless any worker was
-// refused a block (`cut`); then the pass stays open for all. REQUIRES: the worker has stopped
-// working on that pass.
+// If `closes` is set, the call also closes that pass and returns its totals (the sums of its
+// blocks' results and of `values`), unless any worker was refused a block (`cut`); then the pass
+// stays open for all. REQUIRES: the worker has stopped working on that pass.
 struct Reduce : ClusterCall {
   Reduce() : ClusterCall(ClusterOp::reduce) {}
   uint32_t round = 0;
@@ -73,9 +78,10 @@ struct Reduce : ClusterCall {
   bool cut = false;                // this worker was refused a block of the pass
   std::vector<BlockDone> done;     // as in NextBlock
   std::vector<double> values;      // in: this worker's values; out: the sum
-  // The restart points (states from which a new process can continue the user's loops; see
-  // progress_log.h) made since the previous pass. They count only if the call closes a pass, and
-  // only worker 0's are sent, because all workers make the same ones.
+  // The restart points made since the previous pass. A restart point is a saved state of the user's
+  // training program, from which a process that replaces a failed one can continue a loop of that
+  // program (progress_log.h). They are kept only if the call closes a pass, and only worker 0's are
+  // sent, because all workers make the same ones.
   std::vector<RestartPoint> restart_points;
 
   PassTotals totals;  // out, if a pass is closed
@@ -84,20 +90,22 @@ struct Reduce : ClusterCall {
 };
 
 // On the leader: begins or ends a period in which the job does not redistribute the model's
-// parameters among the nodes. That takes a new membership, which would interrupt the saving of
-// results. Periods may be nested, and all of them end when the membership changes.
+// parameters among the nodes. Such a rebalancing needs a change of the membership, which would
+// interrupt the saving of results. Periods may be nested, and all of them end when the membership
+// changes.
 struct DeferRebalancing : ClusterCall {
   explicit DeferRebalancing(bool begins_period)
       : ClusterCall(ClusterOp::defer_rebalancing), begins(begins_period) {}
   bool begins;  // false ends the period
 };
 
-// Asks the whole job to shut down gracefully, as a user's signal does.
+// Asks the whole job to shut down gracefully, as SIGINT or SIGTERM from the user does.
 struct StopJob : ClusterCall {
   StopJob() : ClusterCall(ClusterOp::stop) {}
 };
 
-// Reports that the worker has done its part. Completes when all workers of all nodes have.
+// Reports that the worker has done its part of the job. The call returns when all workers of all
+// nodes have made it.
 struct Finish : ClusterCall {
   Finish() : ClusterCall(ClusterOp::finish) {}
 };
@@ -107,7 +115,8 @@ struct Finish : ClusterCall {
 struct Fail : ClusterCall {
   Fail() : ClusterCall(ClusterOp::fail) {}
   std::string text;
-  bool alone = false;                      // if the other nodes can continue, only this node leaves
+  // If this is set and the other nodes can continue, only this node leaves the job.
+  bool alone = false;
   ErrorCode code = ErrorCode::job_failed;  // the error code with which the job ends on all nodes
 };
 

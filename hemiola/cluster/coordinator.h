@@ -3,12 +3,15 @@
 // new one has a higher number, its *generation*. The coordinator runs in the process of the
 // *leader*, which is the first member. Before there is a membership, it runs on node 0.
 //
-// It talks to all nodes by messages, including its own node. It delegates the next membership to
-// MembershipPlanner and the work to WorkCoordinator. It goes through these phases:
+// It talks to all nodes by messages, including its own node. It leaves the choice of the next
+// membership to MembershipPlanner, and the assignment of work to WorkCoordinator. Its methods
+// append the messages that they send to `out`. A new membership takes effect when it has been
+// *stored* by the service that keeps the job's current membership. The coordinator goes through
+// these phases:
 //
-//   gathering   waits until all of the first nodes have asked to join
+//   gathering   waits until all of the job's initial nodes have asked to join
 //   connecting  a membership is in force; waits until every node has reported that it is ready
-//   running     the workers work; each new membership leads back to connecting
+//   running     the workers train; each new membership leads back to connecting
 //   ending      the other nodes have been told why the job ends; waits for their confirmations
 //   over        its own node is told last, so that nobody mistakes its exit for a failure
 //
@@ -57,22 +60,25 @@ class Coordinator {
   // Takes the result of a roll call: the nodes to remove, and why. This node may be among them. The
   // result replaces earlier ones that are not yet part of a stored membership.
   void exclude(const std::map<NodeId, std::string>& nodes, Instant now, Outbox& out);
-  // Proposes a membership with the same members, so that parameters can change their owners. Does
-  // nothing if the job is ending, leaving nodes are still needed, or another change is under way.
-  // The caller repeats this until the membership changes.
+  // Proposes a membership with the same members, so that the model's parameters can be
+  // redistributed among the nodes. Does nothing if the job is ending, members still need the state
+  // of leaving nodes, or another change is under way. The caller repeats this until the membership
+  // changes.
   void rebalance(Instant now, Outbox& out);
   // Ends the job because machines or links have failed.
   void give_up(const std::string& reason, Instant now, Outbox& out,
                ErrorCode code = ErrorCode::job_failed);
-  // This node's workers have started, possibly at the command of a leader that it considered
-  // failed.
+  // Notes that training has begun, because this node's workers have started. The command to start
+  // may have come from an earlier leader that this node considered failed.
   void work_has_begun() { membership_.begun = true; }
 
-  // Takes one of the messages that messages.h describes as "node → leader".
+  // Takes a message that a node has sent to the leader (messages.h).
   void on_message(const Envelope& message, Instant now, Outbox& out);
   // The connection to a node has been established, or lost.
   void on_up(NodeId node) { disconnected_.erase(node); }
   void on_lost(NodeId node, const std::string& why, Instant now, Outbox& out);
+  // Handles a failure that the node `from` has noticed, such as a worker's error, a broken link or
+  // an invalid message.
   void on_failed(const Failed& failed, NodeId from, Instant now, Outbox& out);
   // Called about once per heartbeat period. `loading`: the nodes that are still loading their data.
   // `all_heard` is a time since which every member has sent a heartbeat; the default is `now`.
@@ -84,11 +90,14 @@ class Coordinator {
   void on_blocks_done(const BlocksDone& done, Instant now, Outbox& out) {
     work_.on_blocks_done(done, now, out);
   }
+  // Notes from a node's heartbeat for which all-reduce its workers are waiting, if any. `round` is
+  // the sequence number of that all-reduce.
   void note_awaited_sum(NodeId node, std::optional<uint32_t> round) {
     work_.note_awaited_sum(node, round);
   }
   // Interrupts the pass, for example for a checkpoint: no blocks are assigned until all workers
-  // have run out of work and tried to end the pass (see NextBlock::pauses).
+  // have finished those that they hold and met in the all-reduce that normally ends a pass. The
+  // pass can then continue (see NextBlock::pauses).
   void pause() { work_.pause(); }
 
   // While this is set, nodes that ask to leave have to wait.
@@ -108,9 +117,11 @@ class Coordinator {
 
  private:
   enum class Phase : uint8_t { gathering, connecting, running, ending, over };
+  // A `retryable` end is a failure of machines or links, so a restarted job may succeed.
   enum class Result : uint8_t { succeeded, failed, retryable };
 
-  // A node has failed while others have yet to arrive. The job waits briefly to tell them why.
+  // A node has failed while others have yet to arrive. The job waits briefly, so that it can tell
+  // them why it ends.
   struct EarlyFailure {
     NodeId from;
     std::string reason;

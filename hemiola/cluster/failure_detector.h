@@ -19,19 +19,21 @@ namespace hemiola {
 // What a node expects of a peer (heartbeat_plan.h).
 enum class Expectation : uint8_t {
   heartbeats,  // regularly; a long silence is a failure
-  answer,      // to a probe; without one the peer is overdue, but has not failed
+  answer,      // to a probe (a single ping); without one the peer is overdue, but has not failed
   nothing
 };
 
 // What is known of one peer.
 struct PeerHistory {
-  Instant heard;            // when it was last heard, or its link came up
-  Duration logged_silence;  // the silence that was last logged; 0: none since it was heard
-  Duration longest;         // the longest gap between its heartbeats; it decays over time
+  Instant heard;  // when it was last heard, or its link came up
+  // How long it had been silent at the last warning; 0: no warning since it was heard.
+  Duration logged_silence;
+  Duration longest;  // the longest gap between its heartbeats; it decays over time
   Expectation expected = Expectation::heartbeats;
-  Instant expected_since;  // a silence counts as a failure only from then on
+  Instant expected_since;  // when `expected` was set; silence before then does not count
 };
 
+// What a peer's silence calls for: nothing, a warning in the log, or treating the peer as failed.
 enum class Silence : uint8_t { none, warn, failed };
 
 struct SilenceVerdict {
@@ -40,9 +42,10 @@ struct SilenceVerdict {
 };
 
 // Decides whether a peer's silence deserves a warning or counts as a failure. It is a pure
-// function. With OnSilence::remove, silent peers are dropped from the job. The limit is then
-// several times the longest recent gap between the peer's heartbeats, and at least 2 s. It thus
-// adapts to the load of machines and links, and needs no tuning.
+// function. If `options.on_silence` is OnSilence::remove, silent peers are dropped from the job.
+// The silence that counts as a failure is then several times the longest recent gap between the
+// peer's heartbeats, and at least 2 s. It thus adapts to the load of machines and links, and needs
+// no tuning.
 SilenceVerdict judge_silence(NodeId peer, const PeerHistory& history, Instant now,
                              const ClusterOptions& options);
 
@@ -53,14 +56,15 @@ class FailureDetector {
   void watch(NodeId peer, Instant now) { peers_[peer] = {now, {}, {}}; }
   void forget(NodeId peer) { peers_.erase(peer); }
 
-  // Does nothing unless the peer is watched. Expecting nothing does not cancel an open probe.
+  // Sets what is expected of a peer, if it is watched. While the answer to a probe is outstanding,
+  // Expectation::nothing is ignored.
   void expect(NodeId peer, Expectation expected, Instant now);
 
   // Records a heartbeat. Returns a line for the log if it ends a silence that was logged.
   std::optional<std::string> heard(NodeId peer, Instant now);
 
-  // True if several heartbeats in a row have not come. That alone is no failure, but it shows which
-  // other links are affected when one fails.
+  // True if several heartbeats in a row have not come. That alone is no failure, but when the link
+  // to one peer fails, it shows whether the links to others are affected too.
   bool is_overdue(NodeId peer, Instant now) const;
 
   // When the peer was last heard; nothing if it is not watched.

@@ -1,6 +1,8 @@
-// Chooses the next block for a worker when the blocks are the cells of a grid. In matrix
-// factorisation, for example, a block holds the ratings of one group of users (a row of the grid)
-// for one group of items (a column), and training on it updates the parameters of both groups.
+// Chooses the next block (part of the training data) for a worker when the blocks are the cells of
+// a grid. In matrix factorisation, for example, a block holds the ratings of one group of users (a
+// row of the grid) for one group of items (a column), and training on it updates the parameters of
+// both groups. Below, a *group* is thus a row or a column, and a *pass* is one traversal of all
+// blocks.
 //
 // There are two goals. Workers should not update the same parameters at the same time, so two
 // workers get blocks with a group in common only if there is no other choice. And parameters should
@@ -8,20 +10,21 @@
 // node's *own* blocks are those in the rows that are at that node.
 //
 // With several nodes, a worker stays in one column and works through the node's own blocks in
-// that column. The plan should give a column fewer parameters than a row, so that it is cheaper to
-// move. Rows therefore stay where they are, and a column visits each node once per pass over the
-// data. With one node, a worker stays in one row instead, whose parameters then remain in the CPU
-// caches.
+// that column. The BlockPlan, which describes the blocks, should give a column fewer parameters
+// than a row, so that it is cheaper to move. Rows therefore stay where they are, and a column
+// visits each node once per pass. With one node, a worker stays in one row instead, whose
+// parameters then remain in the CPU caches.
 //
 // To balance the load, a node that runs out of blocks takes rows from one that has many left, and
 // before the next pass the rows are redistributed in proportion to the measured speeds. A node that
 // is too slow for even one row gets no work for 1, 2, 4 and then 8 passes, and is tried again in
 // between.
 //
-// In a large job one scheduler cannot follow all visits of columns to nodes. The workers then take
-// turns with the columns by themselves (BlockPlan::workers_reserve_columns), and this class only
-// distributes the rows. It treats each worker as a node of its own, and gives it a *stripe* at a
-// time: its own blocks in several columns.
+// In a job with many nodes, one central scheduler cannot keep up with all moves of columns between
+// nodes. The workers then agree among themselves on who uses which column
+// (BlockPlan::workers_reserve_columns), and this class only distributes the rows. It treats each
+// worker as a node of its own, and gives it a *stripe* at a time: its own blocks in several
+// columns.
 #pragma once
 
 #include <array>
@@ -48,7 +51,8 @@ class NumberSet {
     any_in_all(*this, *this, *this, [&](uint32_t n) { return f(n), false; });
   }
 
-  // Calls f(n) for the numbers that all three have, until it returns true. Returns whether it did.
+  // Calls f(n) for the numbers that are in all three sets, until it returns true. Returns whether
+  // it did.
   template <class F>
   static bool any_in_all(const NumberSet& a, const NumberSet& b, const NumberSet& c, F&& f) {
     for (size_t w = 0; w < a.words_.size(); ++w) {
@@ -91,8 +95,8 @@ class Grid {
   Left begin(const std::vector<uint32_t>& blocks, uint64_t seed);
 
   // Takes the best block for a worker of `node` whose previous block was `last`. Returns nullopt if
-  // no blocks are left, or only a few that their own node will reach soon. `away` holds the nodes
-  // that no longer work in this pass.
+  // no blocks are left, or only a few that are the own blocks of another node, which will reach
+  // them soon. `away` holds the nodes that will take no more blocks in this pass.
   std::optional<uint32_t> take(Left& left, NodeId node, std::optional<uint32_t> last,
                                const NumberSet& away);
   // The same for a stripe, whether or not its columns are in use. It has about `blocks` blocks,
@@ -119,12 +123,15 @@ class Grid {
   // Of the free groups in `near` that have a block left with `group`, returns the one with the most
   // examples left. Here and below, `near` holds the groups among which the worker may choose.
   std::optional<uint32_t> fullest(const Left& left, uint32_t group, const NumberSet& near) const;
+  // Redistributes the rows among the nodes in proportion to their measured speeds.
   void rebalance_rows();
   // Removes the cell from `left`, counts it as work of the node, and returns its block.
   uint32_t take_cell(Left& left, NodeId node, Cell cell);
   // The node's rows that have blocks left, or else one that it takes from another node.
   std::vector<uint32_t> rows_of_stripe(const Left& left, NodeId node, const NumberSet& away);
-  // Notes that the node has no blocks of its own left, and returns the rows that it may take.
+  // Notes that the node has no blocks of its own left, and returns the rows that it may take from
+  // other nodes: those that it may take only while no worker uses them, and those that it may take
+  // in any case.
   struct SpareRows {
     NumberSet if_free, even_if_in_use;
   };
@@ -148,7 +155,9 @@ class Grid {
   // From one block to the next, a worker keeps its group on one side (rows or columns), and changes
   // its group on the other.
   const uint32_t kept_side_, changing_side_;
-  const uint32_t least_to_move_;    // BlockPlan::min_examples_to_move
+  // The cost of moving a row to another node, expressed in examples
+  // (BlockPlan::min_examples_to_move).
+  const uint32_t least_to_move_;
   std::vector<Cell> cells_;         // by block
   std::vector<double> examples_;    // by block
   std::vector<uint32_t> block_at_;  // by row and column

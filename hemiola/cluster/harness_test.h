@@ -17,34 +17,36 @@
 
 namespace hemiola {
 
-// Describes a message for the log, as in "give_block worker 3 pass 0: block 5".
+// Describes a message for the log. For example, "give_block worker 3 pass 0: block 5" assigns part
+// 5 of the data to worker 3 in the first pass over the data.
 std::string describe(Kind kind, const Bytes& body);
 
-// What must hold whatever the order of events. Each function returns the first violation, or "".
+// What must hold whatever the order of events. The harness calls these functions to report what has
+// happened. Those that return a string describe the first violation, or return "".
 class Invariants {
  public:
   // The node's process has started.
   void born(NodeId node) { ended_.erase(node); }
   // The node has adopted a membership (the list of the job's nodes).
   std::string viewed(NodeId node, const Membership& membership);
-  // The node's workers have started, after it has connected to `links` peers. A node that opens
-  // links on demand needs only one.
+  // The node's workers have started, after it has connected to `links` peers. With `on_demand`, a
+  // node opens its other connections only when it needs them, so one suffices.
   std::string started(NodeId node, size_t links, bool on_demand);
   // The node has learnt that the job is over.
   std::string ended(NodeId node, const JobOver& over);
   // The worker has been assigned a block (a part of the data) in this pass over the data.
   std::string given(WorkerId worker, uint32_t pass, uint32_t block);
-  // A worker has got the result of a sum over all workers.
+  // A worker has got the result of the all-reduce with the number `round`.
   std::string summed(uint32_t round, const std::vector<double>& sum);
 
   const std::map<uint32_t, std::set<uint32_t>>& assigned() const { return assigned_; }
 
  private:
-  std::map<Generation, Bytes> memberships_;  // as encoded
+  std::map<Generation, Bytes> memberships_;  // serialised, by their version number
   std::set<NodeId> informed_;                // nodes that have adopted a membership
   std::set<NodeId> ended_;
   std::map<uint32_t, std::set<uint32_t>> assigned_;  // pass → blocks
-  std::map<uint32_t, std::vector<double>> sums_;
+  std::map<uint32_t, std::vector<double>> sums_;     // round → result
 };
 
 class Harness {
@@ -61,7 +63,8 @@ class Harness {
   void deliver_all();
   // Moves the clock, fires timers in order and delivers all that follows.
   void advance(Duration d);
-  // Moves the clock to the next timer and fires it; delivers nothing.
+  // Moves the clock to the next timer and fires it, but delivers nothing. Returns false if there is
+  // no timer.
   bool fire_next_timer();
 
   // Kills the node. `why` is the reason that its peers are given.
@@ -76,36 +79,43 @@ class Harness {
   void freeze(uint32_t node) { nodes_[node].frozen = true; }
   void thaw(uint32_t node);
 
-  // Makes a request (calls.h) to the state machine on behalf of the worker, and keeps it alive.
+  // Makes a request (calls.h) to the state machine on behalf of the worker, such as for its next
+  // block. The harness keeps a reference to `call`.
   void post(std::shared_ptr<ClusterCall> call, WorkerId worker);
   // The latest call of the worker, if it is complete.
   ClusterCall* completed(WorkerId worker);
   // Hands a message to a node as if a peer had sent it.
   void inject(uint32_t from, uint32_t to, Kind kind, Bytes body);
 
+  // Asks the node to leave the job gracefully, or with `whole_job` to shut the job down.
   void ask_leave(uint32_t node, bool whole_job) { run(node, LeaveAsked{whole_job}); }
   // Tells the node that it has loaded its data, or has failed to if `error` is not empty.
   void prepare(uint32_t node, std::string error) { run(node, Prepared{std::move(error)}); }
-  void inject_notice(uint32_t node, Notice notice);  // a notice is an event within one node
+  // Hands the node a *notice*, which is a message from one of a node's state machines to the
+  // others.
+  void inject_notice(uint32_t node, Notice notice);
   // Changes messages as they are sent.
   void tamper(std::function<void(Envelope&)> change) { tamper_ = std::move(change); }
 
   uint32_t nodes() const { return static_cast<uint32_t>(nodes_.size()); }
   uint32_t node_of_worker(WorkerId worker) const;
   bool started(uint32_t node) const { return nodes_[node].started; }
+  // How the job has ended, once the node has learnt of that.
   const std::optional<JobOver>& over(uint32_t node) const { return nodes_[node].over; }
+  // The peers to which the node is connected.
   const std::set<uint32_t>& links(uint32_t node) const { return nodes_[node].links; }
   Instant now() const { return now_; }
   uint32_t workers() const;
   const Invariants& invariants() const { return invariants_; }
   const std::string& violation() const { return violation_; }
   std::string take_log() { return std::exchange(log_, {}); }
+  // Whether delivered messages, and heartbeats, appear in the log.
   void show_messages(bool on) { show_messages_ = on; }
   void show_heartbeats(bool on) { show_heartbeats_ = on; }
 
  private:
   struct Node {
-    std::unique_ptr<NodeCore> core;  // null: not started, or gone
+    std::unique_ptr<NodeCore> core;  // its state machines; null: not started, or killed
     bool frozen = false;
     bool started = false;
     std::optional<JobOver> over;
@@ -114,11 +124,11 @@ class Harness {
   };
   struct Timer {
     Instant when;
-    uint64_t order;
+    uint64_t order;  // timers with the same `when` fire in the order in which they were set
     uint32_t node;
-    StateMachineId target;
-    uint64_t tag;
-    uint64_t life;  // tells a restarted process from its predecessor
+    StateMachineId target;  // the state machine that has set the timer
+    uint64_t tag;           // that state machine's own label for the timer
+    uint64_t life;  // how often the node had been started; tells its successive processes apart
 
     auto operator<=>(const Timer& o) const {
       return std::pair(when, order) <=> std::pair(o.when, o.order);
@@ -132,8 +142,8 @@ class Harness {
   void carry_out(uint32_t node, Outbox& out);
   void told(uint32_t node, const Notice& notice);  // logs and checks a notice
   void completed_call(Call& call);
-  void dial(uint32_t from, uint32_t to);  // opens a connection
-  void close(uint32_t node, const std::string& why);
+  void dial(uint32_t from, uint32_t to);              // opens a connection
+  void close(uint32_t node, const std::string& why);  // closes all connections of the node
   void deliver(const Queue& queue);
   std::vector<Queue> waiting() const;        // the queues whose next event can be delivered
   void note(const std::string& line);        // appends to the log

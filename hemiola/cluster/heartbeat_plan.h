@@ -1,4 +1,6 @@
-// Decides which links carry heartbeats, so that a large job does not need n² of them.
+// Decides which links (connections between two nodes) carry heartbeats, so that a large job with n
+// nodes does not need n² of them. The job's current nodes are its *members*, and their ordered list
+// is the *membership*.
 //
 // In a small job every node sends heartbeats to every other. In a large one that is done only while
 // something is wrong. The job is then *on alert*, and otherwise *calm*:
@@ -10,10 +12,11 @@
 //  - A probe that stays unanswered is no failure, because it may wait behind data on a slow link.
 //    The node only reports the link to the leader as overdue.
 //  - If any link is overdue or has failed, the leader's heartbeats put the job on alert. A node
-//    that misses the leader does not wait to be told.
-//  - A link is *in doubt* while a node reports it as overdue, failed, or being opened on demand. If
-//    some link is in doubt at two of the leader's heartbeats in a row, the nodes also open the
-//    links that they have not needed yet (peer_connections.h).
+//    that misses the leader's heartbeats goes on alert by itself.
+//  - In a large job, two nodes other than the leader connect only when they need to. A link is *in
+//    doubt* while a node reports it as overdue, failed, or still being opened. If some link is in
+//    doubt at two of the leader's heartbeats in a row, the nodes also open the links that they have
+//    not needed yet (peer_connections.h).
 //
 // A node therefore judges a link as failed only while all nodes send heartbeats on all links, and
 // the decision of who is removed (roll_call.h) has the same evidence as in a small job. What
@@ -35,7 +38,8 @@ class HeartbeatPlan {
   // `options` must outlive this.
   explicit HeartbeatPlan(const ClusterOptions& options) : options_(options) {}
 
-  // Whether a job with this membership is ever calm.
+  // Whether a job with this membership is ever calm. Membership::parties() counts the members and
+  // the nodes that are just leaving the job.
   bool is_large(const Membership& membership) const {
     return options_.survives_failures && membership.parties() > options_.most_nodes_always_alert;
   }
@@ -57,8 +61,9 @@ class HeartbeatPlan {
   bool leader_opens_all_links() const { return beats_in_doubt_ > 1; }
   bool leader_calls_alert(Instant now) const { return alert_until_ && now < *alert_until_; }
 
-  // The members to probe now. An answer tests both directions, so each node probes only the half of
-  // the members that follow it.
+  // The members to probe now. An answer tests both directions, so each node probes only half of the
+  // members: those that follow it in the membership, wrapping around at the end. The leader is not
+  // probed.
   std::vector<NodeId> next_probes(const Membership& membership) {
     const size_t own = *membership.position_of(options_.self), half = membership.parties() / 2;
     std::vector<NodeId> probes;
@@ -70,7 +75,8 @@ class HeartbeatPlan {
   }
 
  private:
-  static constexpr size_t kProbes = 2;
+  static constexpr size_t kProbes = 2;  // with each heartbeat
+  // How many heartbeat periods the alert lasts after the last trouble.
   static constexpr int64_t kHeartbeatsOfAlert = 6;
 
   const ClusterOptions& options_;

@@ -15,36 +15,41 @@ namespace hemiola {
 
 class History {
  public:
-  // Over all nodes.
+  // Totals for the whole job.
   struct Counts {
-    uint32_t changes = 0;  // since the first nodes met; includes mere rebalancing
-    uint32_t lost = 0;     // nodes: killed, silent, or cut off
-    uint32_t left = 0;     // nodes that left gracefully
-    uint32_t joined = 0;   // including failed nodes that were restarted
-    double paused = 0;     // seconds from each new membership to the start of work under it
+    // Changes of the membership since the initial nodes first connected. This includes those that
+    // keep the same nodes and only redistribute the rows among them.
+    uint32_t changes = 0;
+    uint32_t lost = 0;    // nodes that were killed, stopped answering or became unreachable
+    uint32_t left = 0;    // nodes that left gracefully
+    uint32_t joined = 0;  // including failed nodes that were restarted
+    double paused = 0;    // seconds from each new membership to the start of work under it
     double longest_pause = 0;
     // Blocks (parts of the training data) that were unfinished when a membership ended, and were
     // assigned again. Those of a failed leader, the node that assigns them, are not known.
     uint64_t blocks_again = 0;
+    // How many rows of failed nodes were restored from backups, from a checkpoint, and so on.
     RowsRecovered rows;
   };
   const Counts& counts() const { return counts_; }
-  // True on a node that has not worked and has not heard of one that has.
+  // True until this node has begun to work, or has adopted the history of a node that has.
   bool empty() const { return working_.empty(); }
 
-  // Records that the members begin to work. The other arguments are ignored the first time.
+  // Records that the nodes of `membership` begin to work. The other arguments are added to the
+  // Counts of the same names, except in the first call, which ignores them.
   void begun(const Membership& membership, double paused, uint64_t blocks_again,
              const RowsRecovered& rows);
 
-  // Records the nodes that were members when all had met, but failed or left before the work first
-  // began.
+  // Records the nodes that were members when the initial nodes had all connected, but failed or
+  // left before the work first began.
   void went_before_work(uint32_t lost, uint32_t left);
 
   // Sets the counts of the rows that were recovered before the job resumed from a checkpoint.
   void resume_with(const RowsRecovered& rows) { counts_.rows = rows; }
 
-  // How long the job had run when it was resumed, counted like PassTotals::ended from the beginning
-  // of the job. A checkpoint that is taken within a pass over the data stores its own time here.
+  // How long the job had run, since its very first start, when it resumed from a checkpoint. In the
+  // History that is saved with a checkpoint in the middle of a pass over the data, it is how long
+  // the job had run when that checkpoint was taken.
   Duration resumed_at;
 
   // Adopts another node's history if it is more recent.

@@ -1,11 +1,11 @@
 // Tracks the failed links (connections) between the members of a job that survives failures. The
 // *membership* is the list of the job's nodes, longest-serving first. The first node in that list
-// decides who is removed, and so does any node that can reach none of those before it. It does so
-// with a *roll call* (roll_call.h), in which it asks all members which of their links work.
+// decides who is removed, and so does any node that can reach none of those before it. The deciding
+// node holds a *roll call* (roll_call.h), in which it asks all members which of their links work.
 //
-// It sends nothing itself. The cluster state machine, which manages the membership, calls review()
-// whenever something may have changed, and then sends the heartbeats and proposes the membership
-// that the result calls for.
+// This class sends nothing itself. The cluster state machine, which manages the membership, calls
+// review() whenever something may have changed, and then sends the heartbeats and proposes the
+// membership that the result calls for.
 #pragma once
 
 #include <map>
@@ -32,10 +32,12 @@ class LinkMonitor {
   const MemberLinks& links() const { return links_; }
   // The members to which this node's link had failed at the last review.
   const std::set<NodeId>& failed_peers() const { return failed_peers_; }
-  // The earliest member that this node reaches, which may be this node itself.
+  // The longest-serving member that this node reaches, which may be this node itself.
   NodeId most_senior_reachable() const;
 
-  // Call this just before the membership is replaced by `next`. See MemberLinks for the arguments.
+  // Call this just before the membership is replaced by `next`. `connected` has the peers to which
+  // this node has a connection. In a large job, links that do not involve the first member are
+  // opened only when they are needed.
   void change_membership(const Membership& next, const std::set<NodeId>& connected,
                          bool is_large_job, Instant now);
   // Records the list of bad links in a member's heartbeat, which was sent under the membership with
@@ -48,11 +50,13 @@ class LinkMonitor {
     bool any_recovered = false;  // among these
     bool any_failed = false;     // between any two members
   };
+  // Evaluates the state of all links, and updates failed_peers().
   Review review(Instant now);
 
   bool holds_roll_call() const { return roll_call_.has_value(); }
-  // Begins a roll call, or another round of it. Only answers to this node's heartbeat with the
-  // number `heartbeat`, or to later ones, count. `recovered` says that a failed link works again.
+  // Begins a roll call, or asks all members again in the current one. The question travels in this
+  // node's heartbeats, which are numbered. Only answers to number `heartbeat` or a later one count.
+  // `recovered` says that a failed link works again.
   void begin_round(uint64_t heartbeat, bool recovered, Instant now);
   void end_roll_call();
   // Chooses who stays, or returns nullopt if it is too early. `own` is from review(). `has_state`
@@ -62,8 +66,8 @@ class LinkMonitor {
   std::map<NodeId, std::string> reasons_for(const Survivors& survivors,
                                             const LinkReport& own) const;
 
-  // Why the last result of the roll call lacked a quorum (at least half of the members that may
-  // still run); empty if it had one.
+  // Why the nodes that the roll call last chose were not a quorum, which is at least half of the
+  // members that are not known to have ended. It is empty if they were.
   const std::string& why_no_quorum() const { return why_no_quorum_; }
   // The same, but also for a node that holds no roll call and sees that it is in a minority.
   std::string why_cut_off(Instant now) const;

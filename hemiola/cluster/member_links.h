@@ -1,10 +1,11 @@
 // What one node knows about its links (connections) to the other members of the job. The
 // *membership* is the ordered list of these nodes.
 //
-// A link can fail in one direction only, and the end that still hears cannot notice that by itself.
-// So every heartbeat carries the sender's LinkReport, which lists its bad links, and this class
-// combines the node's own observations with what each peer last said. It only keeps records;
-// roll_call.h acts on them.
+// A link can fail in one direction only, and the end that still receives messages (that *hears* the
+// other) cannot notice that by itself. So every heartbeat carries the sender's LinkReport, which
+// lists its bad links, and this class combines the node's own observations with what each peer last
+// said. It only keeps this information; roll_call.h uses it to decide which nodes are removed from
+// the job.
 #pragma once
 
 #include <map>
@@ -19,7 +20,9 @@
 
 namespace hemiola {
 
-// How the report rates the link to `peer`. Links that it does not list are good.
+// How the report rates the link to `peer`. A LinkState has a Reception for each direction, which
+// ranges from good through overdue (some heartbeats are missing) to failed. Links that it does not
+// list are good.
 LinkState state_in(const LinkReport& report, NodeId peer);
 
 // Whether the link between two members is opened only when it is needed. That holds in a large job
@@ -33,7 +36,7 @@ class MemberLinks {
   enum class Cause : uint8_t {
     not_opened,  // the link is being opened on demand; the member may have trained without it
     never_connected,
-    silent,
+    silent,   // the member has sent nothing for too long
     broken,   // the connection timed out or failed at this end
     closed,   // by the other end: its process has ended, unless a firewall forged that
     replaced  // another process answers in its place, so it has certainly ended
@@ -48,9 +51,9 @@ class MemberLinks {
   MemberLinks(const ClusterOptions& options, const FailureDetector& detector)
       : options_(options), detector_(detector) {}
 
-  // Keeps what is known of members that are still without a connection, and forgets all else.
-  // `connected`: the peers to which this node has a connection. The other links are expected to be
-  // opened now, unless opens_on_demand() holds for them.
+  // Call this when the membership changes. It keeps what is known of members that are still without
+  // a connection, and forgets all else. `connected`: the peers to which this node has a connection.
+  // The other links are expected to be opened now, unless opens_on_demand() holds for them.
   void change_membership(const Membership& from, const Membership& to,
                          const std::set<NodeId>& connected, bool is_large_job, Instant now);
   // The members to which this node has had no reason to connect yet.
@@ -58,14 +61,15 @@ class MemberLinks {
   // This node begins to connect to such a member.
   void begin_opening(NodeId member, Instant now);
   void forget(NodeId member);
-  // The members begin to work, so from now on this membership determines which node holds each row
+  // The members begin to train, so from now on this membership determines which node holds each row
   // of the model, and which its backup.
   void begin_work(const Membership& membership) { recent_rings_ = {membership.members}; }
-  // The lists of members since work last began. Neighbours in such a list may hold each other's
-  // backups; see Connectivity::recent_rings in survivors.h.
+  // The lists of members of all memberships since training last began. Each list is treated as a
+  // ring, in which a node's rows may have their backups on a neighbour; see
+  // Connectivity::recent_rings in survivors.h.
   const std::vector<std::vector<Member>>& recent_rings() const { return recent_rings_; }
 
-  // Records the loss, unless stronger evidence is known already.
+  // Notes that this node does not hear the member, unless stronger evidence is known already.
   void lose(NodeId member, Cause cause, const std::string& why, Instant now);
   // A connection was made. If it replaces a lost one, only a heartbeat shows whether the same
   // process is at the other end.
@@ -81,6 +85,7 @@ class MemberLinks {
   bool has_failed(NodeId member, Instant now) const {
     return state_of(member, now).worst() == Reception::failed;
   }
+  // The member with the lowest id among those that this node does not hear.
   std::optional<NodeId> first_lost() const;
   // True if neither this node nor any peer has anything to report, apart from overdue heartbeats.
   bool all_good() const { return losses_.empty() && reports_.empty(); }

@@ -32,17 +32,20 @@ class MembershipPlanner {
 
   // Forgets the changes that the new membership has made, and logs them.
   void on_membership_changed(Outbox& out);
-  // Proposes the next membership, unless nothing would change, or proposals are blocked.
+  // Proposes the next membership, unless nothing would change or is_blocked() is true. Here and
+  // below, `out` collects the proposals, messages and log lines that a method produces.
   void propose(Stage stage, Instant now, Outbox& out);
-  // Proposes the next membership with the same members, because the model's parameters can be
-  // redistributed among the nodes only when a membership begins. Does nothing if proposals are
-  // blocked.
+  // Proposes the next membership even if it has the same members. This lets the nodes redistribute
+  // the model's parameters more evenly, which they can do only when a membership begins. Does
+  // nothing if proposals are blocked.
   void propose_rebalancing(Instant now, Outbox& out);
   bool is_pending() const { return proposed_at_.has_value(); }
   bool is_blocked() const { return is_pending() || held_; }
-  // While this is set, nothing is proposed.
+  // While `held` is true, nothing is proposed. The coordinator sets it while it is undecided which
+  // nodes must be removed.
   void set_held(bool held) { held_ = held; }
-  // Forgets a proposal that the membership store may have missed. Returns true if there was one.
+  // Forgets a proposal that has been pending for so long that the membership store may have missed
+  // it. Returns true if there was one.
   bool expire_proposal(Instant now);
 
   // The nodes that have asked to join, and are not members yet.
@@ -58,24 +61,28 @@ class MembershipPlanner {
   void remove(NodeId node);
   // How many members would be left if `node` were removed too.
   size_t members_without(NodeId node) const;
-  // Notes that a roll call (the survey of failed links in roll_call.h) has chosen the node for
-  // removal. A later result of the roll call may retract that.
+  // Notes that a *roll call* has chosen the node for removal, which makes it *excluded*. In a roll
+  // call (roll_call.h), one node asks all members which of their network links have failed, and
+  // chooses those that can continue together. A later result of the roll call may retract the
+  // exclusion.
   void mark_excluded(NodeId node);
   bool is_excluded(NodeId node) const { return excluded_.contains(node); }
-  // Cancels the removal of every excluded node that is not a key of `nodes`.
+  // Cancels the removal of every excluded node that is not a key of `nodes`, which maps the nodes
+  // that are now to be removed to the reasons.
   void retract_exclusions_except(const std::map<NodeId, std::string>& nodes);
   // Messages of the node may have been lost under this membership. Its later messages must be
   // ignored, and a new membership follows even if it has the same members.
   void mark_interrupted(NodeId node) { interrupted_.insert(node); }
   bool ignores(NodeId node) const { return removed_.contains(node) || interrupted_.contains(node); }
 
-  // Records that the node wants to leave. With `may_wait`, it stays until the job can spare it.
-  // Returns true for the node's first request.
+  // Records that the node wants to leave. With `may_wait`, it stays for as long as the job would
+  // have fewer than its minimum number of nodes without it. Returns true for the node's first
+  // request.
   bool request_leave(NodeId node, bool may_wait, Instant now);
   struct Departure {
     std::vector<NodeId> leaving;
-    size_t staying = 0;  // the number of members that remain
-    Instant first_request;
+    size_t staying = 0;     // the number of members that remain
+    Instant first_request;  // when the oldest open request to leave was made
   };
   // The nodes whose turn it is to leave, if there are any. They leave only after approve().
   std::optional<Departure> next_departure(Instant now, Outbox& out);

@@ -1,11 +1,16 @@
-// The messages of the cluster protocol.
+// The messages of the cluster protocol, with which the nodes of a training job find each other,
+// divide the work and detect failures.
 //
 // A node sends Join to the *leader*, the node that coordinates the job, which answers with a
-// *membership*, the list of the job's nodes. Each member opens its links and sends Ready,
-// and once all have, the leader sends Start. Workers then use WantBlock, BlocksDone, ReducePart and
-// Finished, until a new membership repeats the cycle or End ends the job.
+// *membership*, the list of the job's nodes. Each *member* (node in that list) opens its *links*
+// (connections) to the others and sends Ready, and once all have, the leader sends Start. Workers
+// then use WantBlock, BlocksDone, ReducePart and Finished, until a new membership repeats the cycle
+// or End ends the job.
 //
-// A *pass* visits each *block* (part) of the training data once. An *instance* is a number that
+// A *pass* visits each *block* (part) of the training data once, usually as one epoch. Passes are
+// numbered, and any other operation that all workers do together, such as a barrier, counts as a
+// pass without blocks. A pass ends (is *closed*) with a *Reduce call*, in which all workers sum a
+// few numbers; successive such sums are numbered as *rounds*. An *instance* is a number that
 // identifies one process, and so tells a restarted node from its predecessor.
 //
 // decode() returns nullopt unless the bytes are exactly one message of that type. It checks only
@@ -29,24 +34,25 @@ namespace hemiola {
 struct DataFingerprint {
   uint64_t digest = 0;
   uint64_t examples = 0;
-  // The number of the node's protocols that must be ready before work starts
-  // (ClusterOptions::state_machines), if the node has chosen them only after loading its data.
+  // How many of the node's state machines must be ready before work starts
+  // (ClusterOptions::state_machines). It is set if the node has chosen how to synchronise the model
+  // only after loading its data, and shows whether two nodes have chosen differently.
   uint64_t state_machines = 0;
 };
 
 // node → leader: a request to join.
 struct Join {
   uint16_t version = kWireVersion;
-  NodeId rank;
-  uint32_t nodes = 0;
-  uint32_t workers = 0;
+  NodeId rank;           // the sender's number
+  uint32_t nodes = 0;    // in the job
+  uint32_t workers = 0;  // on the sender
   uint64_t instance = 0;
   // Nodes work together only if their `job_hash` and `job_summary` match. The summary lists
   // settings as text, so that a refusal can name what differs, and the hash covers the rest.
   uint64_t job_hash = 0;
-  std::string address;
+  std::string address;  // where other nodes can connect to the sender
   std::string job_summary;
-  bool reads = false;  // it is still loading its data, and will ask again when it has them
+  bool reads = false;  // the sender is still loading its data, and will ask again afterwards
   DataFingerprint data;
 
   Bytes encode() const;
@@ -57,16 +63,18 @@ struct Join {
 
 // leader → all: the membership, as encode_membership() writes it (core/membership.h).
 
-// node → leader: the node has the links that it needs, and has its state. The message carries its
-// record of finished work (`progress_log`), the number of blocks that its workers left unfinished
-// (`blocks_again`), and how many of the failed nodes' rows of parameters it has recovered (`rows`).
+// node → leader: the node has the links that it needs, and has its part of the model. The message
+// carries its record of finished work (`progress_log`), the number of blocks that its workers left
+// unfinished (`blocks_again`), and how many of the failed nodes' rows of parameters it has
+// recovered (`rows`).
 // leader → all (as Start): all nodes are ready, and work continues from this progress log.
 struct Ready {
   ProgressLog progress_log;
   uint64_t blocks_again = 0;
   RowsRecovered rows;
   DataFingerprint data;
-  // Rows are still moving from leaving nodes; the message is repeated when they have arrived.
+  // Rows of parameters are still being copied from nodes that are leaving the job. The message is
+  // repeated when they have arrived.
   bool needs_leaving_nodes = false;
 
   Bytes encode() const;
@@ -74,7 +82,7 @@ struct Ready {
 };
 using Start = Ready;
 
-// How well one node hears another, from best to worst.
+// How well one node receives (*hears*) the messages of another, from best to worst.
 enum class Reception : uint16_t {
   good,
   opening,     // the link is opened on demand (peer_connections.h), and is not open yet
@@ -98,20 +106,24 @@ using LinkReport = std::vector<LinkState>;
 // Sent regularly on the links that heartbeat_plan.h chooses. The leader's heartbeats also say how
 // long the job has run and what the workers are waiting for.
 struct Heartbeat {
-  uint64_t number = 0;
-  Duration elapsed;
+  uint64_t number = 0;  // counts the sender's heartbeats
+  Duration elapsed;     // from the leader: how long the job has run
+  // From the leader, as text for the user: what the workers are waiting for if they have asked for
+  // a block, are in a Reduce call, or have finished.
   std::string blocks_wait_for;
   std::string reduce_waits_for;
   std::string finish_waits_for;
   uint64_t instance = 0;
   bool shutting_down = false;  // the job is shutting down, so no more blocks are assigned
   bool reads = false;          // the sender is still loading its data
-  Duration waited;             // the total time that a worker of the sender has waited for others
+  Duration waited;             // the mean over the sender's workers of their total waiting time
   LinkReport links;
   bool roll_call = false;  // asks the receiver for a heartbeat at once (roll_call.h)
   uint64_t answers = 0;    // the number of the heartbeat that asked for this one; 0: none did
-  bool alert = false;      // from the leader: all links must carry heartbeats (heartbeat_plan.h)
-  bool opens_all_links = false;  // from the leader: also the links that are not open yet
+  // From the leader: some link is overdue or has failed, so all links must carry heartbeats.
+  // Otherwise only some do in a large job (heartbeat_plan.h).
+  bool alert = false;
+  bool opens_all_links = false;  // from the leader: open the links that are not open yet
   // The round of Reduce calls in which all workers of the sender are waiting, if there is one.
   std::optional<uint32_t> awaited_sum;
 
@@ -122,7 +134,7 @@ struct Heartbeat {
 // node → leader: a failure that may end the job.
 struct Failed {
   enum class What : uint8_t {
-    worker,       // subject: the worker, or kNoWorker
+    worker,       // subject: the failed worker, or kNoWorker for the node as a whole
     lost,         // subject: the node whose link broke
     silent,       // subject: the silent node
     unreachable,  // subject: the node that cannot be connected to
@@ -130,7 +142,7 @@ struct Failed {
     alone,        // subject: a failed worker; the job can continue without its node
   };
   What what{};
-  uint32_t subject = 0;
+  uint32_t subject = 0;  // the number of a worker or a node, depending on `what`
   std::string text;
   ErrorCode code = ErrorCode::job_failed;
 
@@ -140,7 +152,8 @@ struct Failed {
   static std::optional<Failed> decode(const Bytes& body);
 };
 
-// node → leader: this worker has finished; kNoWorker: the node confirms the end of the job.
+// node → leader: this worker has finished all its work. With kNoWorker, the node instead confirms
+// the end of the job.
 struct Finished {
   WorkerId worker;
 
@@ -160,8 +173,8 @@ struct End {
   static std::optional<End> decode(const Bytes& body);
 };
 
-// node → leader and second member: these blocks of the pass are finished. The second member records
-// them in case the leader fails.
+// node → leader and the second node in the membership: these blocks of the pass are finished. The
+// second node records them in case the leader fails.
 struct BlocksDone {
   uint32_t pass = 0;
   std::vector<BlockDone> blocks;
@@ -199,26 +212,29 @@ struct GiveBlock {
   WorkerId worker;
   uint32_t pass = 0;
   std::vector<uint32_t> blocks;
-  // No block is given although some are left, because the job is shutting down or pausing.
+  // No block is given although some are left, because the job is shutting down, or is pausing, for
+  // example to write a checkpoint.
   bool cut = false;
 
   Bytes encode() const;
   static std::optional<GiveBlock> decode(const Bytes& body);
 };
 
-// node → its parent in the tree of sums (sum_tree.h): the contribution of some consecutive workers
-// to a sum over all workers (Reduce in calls.h).
+// node → its parent in the *tree of sums*, along which the nodes add up values towards the leader
+// (sum_tree.h): the contribution of some consecutive workers to a sum over all workers (Reduce in
+// calls.h).
 struct ReducePart {
   WorkerId worker;  // the first of them
   uint32_t round = 0;
   std::optional<uint32_t> closes;  // the pass that it ends
   std::vector<double> values;
-  bool cut = false;  // a worker was refused a block of the pass
-  // The points from which a new process can continue the user's training loops (progress_log.h).
+  bool cut = false;  // a worker was refused a block (GiveBlock::cut), so the pass stays open
+  // Snapshots of the variables of the user's training loops, from which a new process can continue
+  // these loops (progress_log.h).
   std::vector<RestartPoint> restart_points;  // only from worker 0, and only if `closes` is set
   uint32_t workers = 1;                      // how many have contributed to `values`
-  // How many BlocksDone messages their nodes have sent since their previous parts. Those messages
-  // go directly to the leader, which waits for them because this one may overtake them.
+  // How many BlocksDone messages their nodes have sent since their previous ReducePart. Those
+  // messages go directly to the leader, which waits for them because this one may overtake them.
   uint32_t block_reports = 0;
   bool resent = false;  // a link has broken, so the receiver may have this part already
 
@@ -229,8 +245,10 @@ struct ReducePart {
 // leader → all, down the tree of sums: the result of a round of Reduce calls.
 struct ReduceSum {
   uint32_t round = 0;
-  std::optional<uint32_t> closes;
-  PassTotals totals;           // of the pass in `closes`; totals.reduced always holds the sum
+  std::optional<uint32_t> closes;  // the pass that this round has ended, if any
+  // The summed results of the blocks of that pass, such as their losses. totals.reduced holds the
+  // sum of the workers' values, even if no pass has ended.
+  PassTotals totals;
   bool shutting_down = false;  // the job is shutting down, so no further pass may begin
 
   Bytes encode() const;

@@ -1,7 +1,7 @@
 // The status that nodes share in their heartbeats: which of them are still loading their data, and
 // how long their workers have waited for others. The heartbeats of the leader, which coordinates
-// the job, add the *leader status*: how long the job has run, what it is waiting for, and whether
-// it is shutting down.
+// the job, add the *leader status*: how long the job has run, what the job is waiting for, and
+// whether it is shutting down.
 #pragma once
 
 #include <map>
@@ -15,7 +15,7 @@ namespace hemiola {
 
 class NodeStatus {
  public:
-  // `options` must outlive this.
+  // `options` must outlive this object. options.self is this node's id.
   explicit NodeStatus(const ClusterOptions& options) : options_(options) {
     set_loading(options.self, options.reads);  // `reads`: the node starts by loading its data
   }
@@ -31,7 +31,7 @@ class NodeStatus {
     }
   }
 
-  // By node: how long its workers have waited for others.
+  // By node: the total time that one of its workers has waited for other workers.
   const std::map<NodeId, Duration>& waited() const { return waited_; }
   void set_waited(NodeId node, Duration waited) { waited_[node] = waited; }
 
@@ -47,9 +47,12 @@ class NodeStatus {
   }
 
   uint64_t next_heartbeat_number() const { return heartbeats_ + 1; }
-  // The next heartbeat of this node. The caller fills in the fields that are cleared here. `links`
-  // is the state of this node's connections. `roll_call` asks the others for that state, and
-  // `answers` marks a reply.
+  // Returns the next heartbeat of this node. The caller fills in the fields that are cleared here:
+  //   links            the state of this node's connections
+  //   roll_call        asks the receiver to reply at once with a heartbeat of its own
+  //   answers          in such a reply, the number of the heartbeat that asked for it
+  //   alert            the leader suspects a failure, so all connections must carry heartbeats
+  //   opens_all_links  the leader tells the nodes to open the connections that they lack
   Heartbeat next_heartbeat(bool with_leader_status) {
     Heartbeat heartbeat = with_leader_status ? leader_status_ : Heartbeat{};
     heartbeat.links.clear();

@@ -19,6 +19,8 @@ enum class OnSilence : uint8_t { wait, end, remove };
 enum class MembershipStorage : uint8_t { leader, store };
 
 // Deliberate defects. Tests enable them as negative controls, to show that their checks work.
+// Blocks are the parts of the training data that workers are assigned. A *large* job has more nodes
+// than ClusterOptions::most_nodes_always_alert, whose comment also explains "on alert".
 enum class ClusterSabotage : uint8_t {
   none,
   assigns_again,        // after a membership change, finished blocks of data are assigned again
@@ -26,17 +28,20 @@ enum class ClusterSabotage : uint8_t {
   leaves_at_once,       // a leaving node does not hand its state over to the others
   deaf_until_it_leads,  // a new leader drops requests that came before it knew that it leads
   ignores_quorum,       // any side of a network partition removes the others, however small it is
-  closes_pass_early,    // the leader does not wait for reports that a sum has overtaken
-  never_opens_all,      // a large job chooses whom to remove without testing its unopened links
-  never_probes,         // a calm job tests only the leader's links
-  never_alerts          // the leader of a large job keeps it calm whatever happens
+  // The leader ends a pass over the data although reports of finished blocks are still on their
+  // way.
+  closes_pass_early,
+  never_opens_all,  // a large job chooses whom to remove without testing its unopened links
+  never_probes,     // a large job that is not on alert tests only the leader's links
+  never_alerts      // the leader of a large job never puts it on alert
 };
 
 struct TimeLimit {
   double seconds = 0;  // 0: none
   std::string name() const;
 };
-// "none", "30 s", "10 min", "8 h". Throws Error that lists these.
+// Reads a text such as "none", "30 s", "10 min" or "8 h". Otherwise it throws an Error that lists
+// these forms.
 TimeLimit parse_time_limit(std::string_view text);
 
 struct ClusterOptions {
@@ -44,12 +49,12 @@ struct ClusterOptions {
   uint32_t nodes = 1;      // at the start
   uint32_t max_nodes = 0;  // NodeIds are below this; 0: below `nodes`
   uint32_t workers = 1;    // on this node
-  double memory_mb = 0;    // what this node may use; 0: what its machine or control group has
+  double memory_mb = 0;    // what this node may use; 0: what its machine or cgroup has
   std::string address;     // where the peers of this node reach it
   std::string rendezvous;  // where node 0 listens
 
-  // Two nodes work together only if both of these are equal. The summary has one setting "key =
-  // value" per line, so that an error message can name what differs. The hash covers the rest of
+  // Two nodes work together only if both of these are equal. `job_summary` has one setting "key =
+  // value" per line, so that an error message can name what differs. `job_hash` covers the rest of
   // the job's description.
   uint64_t job_hash = 0;
   std::string job_summary;
@@ -60,8 +65,10 @@ struct ClusterOptions {
 
   Duration join_timeout = seconds(60);
   Duration heartbeat = milliseconds(250);
-  // In a larger job, most links are opened on demand (peer_connections.h), and carry heartbeats
-  // only while something is wrong (heartbeat_plan.h).
+  // A job is *on alert* while every node sends heartbeats to every other. With up to this many
+  // nodes it always is. In a larger job, most links are opened on demand (peer_connections.h), and
+  // the job is on alert only while something is wrong. At other times each node exchanges
+  // heartbeats with the leader, and probes a few other nodes in turn (heartbeat_plan.h).
   uint32_t most_nodes_always_alert = 8;
   Duration silence_warn = seconds(3);     // log a peer's silence after this,
   Duration silence_repeat = seconds(10);  // and log it again after this
@@ -69,13 +76,13 @@ struct ClusterOptions {
   // Under OnSilence::end, the job ends after a silence of this length. Under OnSilence::remove, the
   // peer is removed by then at the latest.
   Duration silence_limit = seconds(30);
-  // For how long a healthy node may be busy with a single event, such as a pass over a large model.
-  // A silence counts only beyond this time.
+  // For how long a healthy node may be busy with a single event, such as a loop over all parameters
+  // of a large model. A silence counts only beyond this time.
   Duration busy_allowance{};
 
   // The job survives the failure of nodes, and new nodes may join.
   bool survives_failures = false;
-  uint32_t min_nodes = 1;
+  uint32_t min_nodes = 1;  // the fewest nodes with which the job continues
   // The job continues even if a failure has reset rows of the model to their initial values.
   bool allow_row_reset = false;
   MembershipStorage membership_storage = MembershipStorage::leader;
@@ -89,9 +96,11 @@ struct ClusterOptions {
   // How many of this node's other state machines, such as that of the parameter tables, must report
   // that they are ready before work starts.
   uint32_t state_machines = 0;
-  bool reads = false;  // the node first loads its data, and signals the end with a Prepared event
+  // The node first loads its training data, and signals with a Prepared event that it has done so.
+  bool reads = false;
 
-  std::string run;  // identifies the run, if this node creates the first membership
+  // Identifies this execution of the job. It is used if this node creates the first membership.
+  std::string run;
 
   Duration end_wait = seconds(1);   // how long nodes wait for each other when the job ends
   Duration log_wait = seconds(10);  // longer waits are logged, with what is being waited for
@@ -103,7 +112,8 @@ inline uint32_t max_nodes(const ClusterOptions& o) {
   return o.max_nodes > 0 ? o.max_nodes : o.nodes;
 }
 
-// Declares the settings of [cluster], except for those that say how nodes reach each other.
+// Registers these options in `s` as the settings of the section [cluster] of a job file, except for
+// those that say how nodes reach each other.
 void declare(Settings& s, ClusterOptions& o);
 
 // Throws Error when the settings make no sense.

@@ -1,16 +1,19 @@
-// The connections of one node: those that work, and those that it is still trying to make. The
-// state of the links that it has not needed yet is in MemberLinks (member_links.h).
+// The connections of one node: those that work, and those that it is still trying to make. A *link*
+// is the connection between two nodes of the job. MemberLinks (member_links.h) tracks the links
+// that this node has not needed yet.
 //
 // In a small job all nodes connect to each other before the work begins. In a large one
 // (heartbeat_plan.h) they connect only to the *leader*, the node that coordinates the job. The
-// other links are *unopened*, and are opened on demand: by either end when it has a first message
-// for the other (core/unopened_links.h), and all at once when some link has missed heartbeats or
-// the leader has failed. The decision of who is removed (roll_call.h) thus still rests on the state
-// of all links.
+// other links are *unopened* until they are needed. Either end opens such a link when it has a
+// first message for the other (core/unopened_links.h), and all of them are opened when some link
+// has missed heartbeats or the leader has failed. The decision which unreachable nodes to remove
+// from the job (roll_call.h) can thus still use the state of all links.
 //
-// An attempt that fails is repeated after a pause, which doubles each time. This class only keeps
-// the records and asks the network layer, real or simulated, to *dial*, which means to open a
-// connection. The cluster state machine decides when to give up.
+// An attempt that fails is repeated after a pause, which doubles each time. This class only tracks
+// the attempts and asks the network layer, real or simulated, to *dial*, which means to open a
+// connection. Its caller, the state machine that manages the job's set of nodes, decides when to
+// give up. Methods put their effects (requests to dial, timers and log messages) into the Outbox
+// `out`.
 #pragma once
 
 #include <map>
@@ -35,11 +38,11 @@ class PeerConnections {
   // True from dial() until the connection works, including the pauses between attempts.
   bool is_dialling(NodeId peer) const { return dials_.contains(peer); }
   bool is_dialling(NodeId peer, const std::string& address) const;
-  // True if an attempt is under way, in which case a PeerLost event means that this attempt has
-  // failed.
+  // True if an attempt is under way, in which case a PeerLost event, by which the network layer
+  // reports a broken or failed connection, means that this attempt has failed.
   bool awaits_result(NodeId peer) const;
-  // True while an unopened link is being opened. Its peer is dialled with `has_listened`, so a
-  // refusal shows that it has ended.
+  // True while an unopened link is being opened. Its peer is dialled with `has_listened`; see
+  // dial().
   bool is_opening_on_demand(NodeId peer) const {
     return is_dialling(peer) && dials_.at(peer).has_listened;
   }
@@ -47,7 +50,8 @@ class PeerConnections {
   // REQUIRES: is_dialling(peer).
   Duration time_dialling(NodeId peer, Instant now) const { return now - dials_.at(peer).since; }
 
-  // `has_listened` is explained at Outbox::Dial.
+  // Starts to connect to `peer`. `has_listened` says that the peer is known to have listened at
+  // `address` before, so that a refused connection shows that its process has ended.
   void dial(NodeId peer, const std::string& address, Instant now, Outbox& out,
             bool has_listened = false);
   void stop_dialling(NodeId peer) { dials_.erase(peer); }
@@ -59,6 +63,7 @@ class PeerConnections {
   // Returns a description of the failure for the user.
   std::string give_up(const PeerLost& lost, Instant now);
 
+  // Repeats the attempts whose pause is over.
   void retry_due(Instant now, Outbox& out);
   // Returns a failure if the current attempt has outlasted ClusterOptions::join_timeout. Otherwise
   // logs a long wait from time to time. REQUIRES: is_dialling(peer).

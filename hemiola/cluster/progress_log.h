@@ -2,16 +2,18 @@
 //
 // When a node fails or joins, the job must continue where it was: no block (part) of the training
 // data may be skipped, and none that is finished should be trained again. Work is organised in
-// passes, which run one after another, and each pass covers each of its blocks once. A pass is
-// *closed* when all its blocks are finished and their results are summed. The log holds the results
-// of the closed passes and the finished blocks of the current one. Every node keeps a copy, so that
+// passes, which run one after another, and each pass covers each of its blocks once. Any other call
+// that all workers make together, such as a barrier, is a pass without blocks. A pass is *closed*
+// when all its blocks are finished and their results are summed. The log holds the results of the
+// closed passes and the finished blocks of the current one. Every node keeps a copy, so that
 // whichever node is the next *leader*, which coordinates the job, can merge the copies and resume
 // from them. Checkpoints store it too.
 //
-// A replacement process catches up by replaying the user's program against the logged results. To
-// keep the log small over millions of passes, the program can record a restart point in a loop. A
-// replay then jumps to that point, so the results of the passes since the loop's previous point are
-// no longer needed and are forgotten.
+// A process that replaces a failed one catches up by *replaying* the user's training program: it
+// runs the program from the top, and closed passes return their logged results at once. To keep the
+// log small over millions of passes, the program can record a *restart point* in a loop, which is a
+// snapshot of the loop's variables. A replay then jumps to that point, so the results of the passes
+// since the loop's previous point are no longer needed and are forgotten.
 #pragma once
 
 #include <algorithm>
@@ -26,7 +28,7 @@
 
 namespace hemiola {
 
-// A finished block and its results, which are summed over the blocks of a pass.
+// A finished block and its results, such as its loss, which are summed over the blocks of a pass.
 struct BlockDone {
   uint32_t block = 0;
   std::vector<double> values;
@@ -38,10 +40,13 @@ struct RestartPoint {
   // point is dropped when the outer loop records a later one.
   static constexpr uint32_t kFirstInnerLoop = 3u << 30;
 
-  uint32_t loop = 0;
-  uint32_t pass = 0;    // the first pass after the point
-  std::string state;    // opaque bytes; they replace those of the loop's previous point
-  std::string records;  // opaque bytes; they are appended to those of the loop's previous point
+  uint32_t loop = 0;  // the number that identifies the loop
+  uint32_t pass = 0;  // the first pass after the point
+  // The loop's variables, encoded. They replace those of the loop's previous point.
+  std::string state;
+  // The times and metrics of epochs, encoded. They are appended to those of the loop's previous
+  // point.
+  std::string records;
 
   bool operator==(const RestartPoint&) const = default;
 };
@@ -49,7 +54,7 @@ struct RestartPoint {
 // The results of a pass.
 struct PassTotals {
   std::vector<double> blocks;   // the values of its blocks, summed in order of block number
-  std::vector<double> reduced;  // the sum over all workers at its end
+  std::vector<double> reduced;  // the sums of the values that all workers contribute at its end
   double ended = 0;             // in seconds since the job began
   // The restart points recorded since the previous pass. Empty in the totals that a ProgressLog
   // stores.
@@ -59,7 +64,7 @@ struct PassTotals {
 class ProgressLog {
  public:
   ProgressLog() = default;
-  // Restores a log from a checkpoint. It has no finished blocks and no history yet.
+  // Restores a log from a checkpoint. It has no finished blocks yet, and its history() is empty.
   ProgressLog(uint32_t pass, double last_pass_ended, std::map<uint32_t, PassTotals> totals,
               const std::vector<RestartPoint>& restart_points);
 
@@ -67,7 +72,7 @@ class ProgressLog {
   uint32_t pass() const { return pass_; }
   // Returns nullptr if the pass is not closed yet, or if its totals have been forgotten.
   const PassTotals* totals(uint32_t pass) const;
-  // By pass.
+  // All totals that are still stored, by pass.
   const std::map<uint32_t, PassTotals>& totals() const { return totals_; }
   // The latest point of each loop, by loop.
   const std::map<uint32_t, RestartPoint>& restart_points() const { return restart_points_; }
@@ -85,8 +90,9 @@ class ProgressLog {
 
   // Records a finished block, unless `pass` is not the current one or the block is known already.
   void add(uint32_t pass, const BlockDone& done);
-  // Replaces the older point `old` of the same loop, if there is one: forgets the totals and the
-  // inner loops of the passes in [old.pass, point.pass), and appends point.records to old.records.
+  // Replaces the older point `old` of the same loop, if there is one: forgets the totals, and the
+  // restart points of inner loops, for the passes in [old.pass, point.pass), and appends
+  // point.records to old.records.
   void add(const RestartPoint& point);
   // Adds what another node knows. The log at the later pass wins; if both are at the same pass, the
   // result has the finished blocks of both.
@@ -104,7 +110,8 @@ class ProgressLog {
   void start_over();
 
   void encode(Writer& out) const;
-  // The caller must check `in` afterwards.
+  // The caller must check afterwards whether `in` has failed, which means that the bytes were
+  // malformed.
   static ProgressLog decode(Reader& in);
 
  private:

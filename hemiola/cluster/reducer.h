@@ -1,7 +1,8 @@
-// Adds up the contributions of a range of workers. Each sum is a numbered *round*, to which every
-// worker contributes one vector. A *part* (ReducePart in messages.h) is the contribution of one
-// worker, or the sum over several consecutive ones. The parts are added in order of WorkerId, so
-// the result has the same bits whatever the order in which they arrive.
+// Adds up the vectors that a range of consecutively numbered workers contribute to a distributed
+// sum. Each sum is a numbered *round*, to which every worker contributes one vector. A *part*
+// (ReducePart in messages.h) is the contribution of one worker, or the sum over several consecutive
+// ones. The parts are added in order of WorkerId, so the result has the same bits whatever the
+// order in which they arrive.
 #pragma once
 
 #include <cstdint>
@@ -28,7 +29,8 @@ class Reducer {
     std::optional<ReducePart> sum;  // of the whole range, if this was the round's last part
     std::string error;              // why the part is invalid; empty if it is not
   };
-  // Ignores a resent part that it already has. REQUIRES: covers(part).
+  // Adds a part to its round. A part that was resent and is already known is ignored. REQUIRES:
+  // covers(part).
   Result add(ReducePart part, Instant now);
 
   // The round that has waited longest, and the workers whose parts are missing.
@@ -43,7 +45,7 @@ class Reducer {
   struct Round {
     Instant since;                         // when the first part arrived
     uint32_t workers = 0;                  // how many have contributed
-    std::map<WorkerId, ReducePart> parts;  // by their first workers
+    std::map<WorkerId, ReducePart> parts;  // by the first worker that each part covers
   };
 
   WorkerId first_;

@@ -1,30 +1,35 @@
 // Decides when nodes are removed from the membership (the ordered list of the job's nodes) after
-// links have failed.
+// links have failed. A *link* is the connection between two of these nodes, which are called
+// *members*.
 //
 // A node that misses its peers cannot tell whether they have failed or it is cut off itself. So the
 // most senior node that can be reached (the earliest in the membership, usually the leader) first
 // holds a roll call: its heartbeats ask for an immediate answer, and each answer shows that the
-// link works in both directions and carries the peer's LinkReport, which lists its bad links. When
-// every member has answered or counts as failed, choose_survivors() picks the next membership.
-// After a crash this takes one round trip.
+// link works in both directions and carries the peer's LinkReport, which lists its links that do
+// not work. When every member has answered or counts as failed, choose_survivors() picks the next
+// membership. After a crash this takes one round trip.
 //
 // These rules keep outdated or incomplete reports from evicting healthy nodes:
 //  - Whenever the set of its own failed links changes, the *caller* (the node that holds the roll
 //    call) discards earlier answers.
 //  - The caller decides at once only if nobody, itself included, hears the nodes to be removed.
-//    If others have no link to such a node yet, at least one of them must have lost it too.
-//    Otherwise it waits until no link has failed or recovered for ClusterOptions::link_patience.
-//    It also waits that long before it removes the neighbour of a node that has just gone
-//    (neighbours in the list hold each other's backups of the model's rows), because answers that
-//    were sent under the previous membership may hide that others still reach it.
+//    Large jobs open links on demand, so some members may still be opening their link to such a
+//    node. In that case at least one member besides the caller must have lost contact with it.
+//    If these conditions do not hold, the caller waits until no link has failed or recovered for
+//    the time ClusterOptions::link_patience.
+//  - The caller also waits that long before it removes the neighbour of a node that has just gone,
+//    because answers that were sent under the previous membership may hide that others still reach
+//    that neighbour. Removing both would lose parameters, because each node's share of the model is
+//    backed up on the next node in the list.
 //  - It does not choose between the two ends of a failed link while other links are still being
 //    opened (peer_connections.h), because those may fail too and show which end is at fault.
 //  - Before it removes both a node and the holder of its backups, it gives them longer to return.
-//    It waits equally long if a link whose state it does not know may force that removal later.
+//    It waits equally long if a link whose state it does not know may later force it to remove
+//    such a pair.
 //  - One side of a network partition may continue only with a quorum: half of the members that may
 //    be running. Members that closed or refused their connections count as not running, but a
-//    firewall can forge that. A side whose quorum depends on that therefore waits longer, so that
-//    the true majority can propose its membership first.
+//    firewall can cause the same symptoms. A side that has a quorum only because it leaves out such
+//    members therefore waits longer, so that the true majority can propose its membership first.
 //  - A caller that has just joined and does not have the model yet waits longer too, so that a node
 //    that has the model can propose first. Otherwise it might remove the model's only holder.
 #pragma once
@@ -38,24 +43,26 @@
 
 namespace hemiola {
 
-// One episode of failed links under one membership. The arguments must outlive it.
+// One episode of failed links under one membership. `links` is what this node knows about the links
+// of all members. The constructor's arguments must outlive the object.
 class RollCall {
  public:
   RollCall(const ClusterOptions& options, const Membership& membership, const MemberLinks& links)
       : options_(options), membership_(membership), links_(links) {}
 
-  // Starts a roll call. Only answers to the heartbeat with this number, or to later ones, count.
-  // `recovered`: a link that had failed works again, so others may follow in a moment.
+  // Starts the roll call, or starts it again and discards the earlier answers. Only answers to the
+  // heartbeat with this number, or to later ones, count. `recovered`: a link that had failed works
+  // again, so others may follow in a moment.
   void begin_round(uint64_t heartbeat, bool recovered, Instant now);
   void take_answer(NodeId from, uint64_t heartbeat);
 
-  // Returns nullopt if it is too early to decide. The result may lack a quorum. `own` is the
-  // caller's present report. `has_state`: the caller has the model and the record of finished
-  // work, or training has not begun.
+  // Returns which members to remove, or nullopt if it is too early to decide. The remaining members
+  // may lack a quorum. `own` is the current LinkReport of this node, the caller. `has_state`: the
+  // caller has the model and the record of finished work, or training has not begun.
   std::optional<Survivors> decide(const LinkReport& own, bool has_state, Instant now);
 
  private:
-  // Combines the reports of all members; nullopt if that is not possible yet.
+  // Combines the reports of all members; nullopt while one has neither answered nor failed.
   std::optional<Connectivity> gather(const LinkReport& own, bool has_state) const;
   void note_failed_links(const Connectivity& known, Instant now);
   Duration time_to_wait(const Survivors& survivors, const Connectivity& known,
@@ -64,11 +71,11 @@ class RollCall {
   const ClusterOptions& options_;
   const Membership& membership_;
   const MemberLinks& links_;
-  uint64_t first_heartbeat_ = 0;
+  uint64_t first_heartbeat_ = 0;  // the first one whose answers count
   std::set<NodeId> answered_;
   std::set<std::pair<NodeId, NodeId>> failed_links_;  // as of the last call of decide()
   Instant changed_;                                   // when any link last failed or recovered
-  bool recovering_ = false;
+  bool recovering_ = false;                           // a link has recovered in this episode
   // The last choice, and what it was made from. decide() is called for every heartbeat.
   std::optional<std::pair<Connectivity, Survivors>> last_choice_;
 };

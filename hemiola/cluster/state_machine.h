@@ -1,19 +1,23 @@
 // The cluster state machine of one node. It makes a set of processes into one job: it joins the
-// job, connects to the other nodes, exchanges heartbeats, serves the calls of its workers, and ends
-// when the job ends. The *membership* is the ordered list of the job's nodes, and the first of them
-// is the *leader*. On the leader this state machine also hosts the coordinator (coordinator.h),
-// which admits nodes and assigns work. A *worker* is a training thread.
+// job, connects to the other nodes, exchanges heartbeats, serves the *calls* (blocking requests) of
+// its workers, and ends when the job ends. The *membership* is the ordered list of the job's nodes,
+// and the first of them is the *leader*. On the leader this state machine also hosts the
+// coordinator (coordinator.h), which *admits* nodes (accepts them into the membership) and assigns
+// work. A *worker* is a training thread, and a *link* is the connection between two members.
+// Successive memberships are numbered by their *Generation*.
 //
-// The event loop, real or simulated, starts it with a timer event whose tag is 0. It then emits
-// these notices, which are events for the rest of its own node:
+// The event loop, real or simulated, starts the state machine with a timer event whose tag is 0
+// (Tag::begin). The state machine puts all its effects, such as messages to send, into an Outbox.
+// Among them are these notices, which are events for the rest of its own node:
 //
 //   MembershipChanged -> Connected -> JobStarted -> JobOver
 //          ^                              |
 //          +------ WorkersStopped <- StopWorkers <----+   (when the membership changes)
 //
 // Workers may post calls (calls.h) between JobStarted and StopWorkers or JobOver. Only the call
-// Fail may come at any time; if its worker is kNoWorker, the whole node has failed. JobOver is
-// emitted once, and no call is touched after it.
+// Fail, which reports an error, may come at any time; if its worker is kNoWorker, the whole node
+// has failed. JobOver is emitted once, and after it the state machine neither reads nor completes
+// any call.
 //
 // A node can join while it is still loading its data (ClusterOptions::reads). The first members
 // wait for each other's data, however long that takes. A running job admits a node only after its
@@ -25,19 +29,28 @@
 // membership leaves them out. Otherwise a broken connection ends the job, unless there is no
 // membership yet; then the connection is made again.
 //
-// Rows of the model's parameter tables are rebalanced among the nodes only when a new membership
-// begins. When the tables are ready for that (the notice RebalanceReady), the leader proposes a
-// membership with the same members. That is never urgent, so it waits while anything else is going
-// on, and any other membership replaces it.
+// The rows of the model's parameter tables (matrices) are divided among the nodes. They are
+// *rebalanced*, so that each node owns a fair share again, only when a new membership begins. When
+// the tables are ready for that (the notice RebalanceReady), the leader proposes a membership with
+// the same members. That is never urgent, so it waits while anything else is going on, and any
+// other membership replaces it.
 //
 // The leader decides why a job ends, so that all nodes give the same reason. Other nodes report
 // what they observe and wait briefly for its answer. A node ends on its own only if it has lost the
 // leader and no member can take over, which requires a *membership store*: a service outside of the
 // nodes, such as etcd, that holds the membership.
 //
-// This class holds the node's phase and decides. The records behind its decisions are kept by
-// PeerConnections, FailureDetector, HeartbeatPlan, LinkMonitor, StoreMonitor, NodeStatus,
-// WorkerCalls and SumTree.
+// This class holds the node's phase and makes the decisions. These classes keep the state on which
+// the decisions rest:
+//
+//   PeerConnections   the connections that work, and those that are being made (*dialled*)
+//   FailureDetector   which peers have gone silent
+//   HeartbeatPlan     which links carry heartbeats
+//   LinkMonitor       which links have failed, and the roll call
+//   StoreMonitor      whether the membership store answers and still has the membership
+//   NodeStatus        what heartbeats say about the nodes, such as who is still loading data
+//   WorkerCalls       the pending calls of this node's workers, and the record of finished work
+//   SumTree           all-reduces of a few numbers over all workers, along a tree of the nodes
 #pragma once
 
 #include <functional>
@@ -83,7 +96,8 @@ class ClusterStateMachine : public StateMachine {
 
   // Returns a value once for each time that the job becomes blocked.
   std::optional<BlockedJob> take_blocked_job() { return std::exchange(blocked_job_, std::nullopt); }
-  // Sets ClusterOptions::busy_allowance, which depends on the model and so is not known at first.
+  // Sets ClusterOptions::busy_allowance, the time for which a healthy node may be too busy to send
+  // heartbeats. It depends on the size of the model, and so is not known at first.
   void set_busy_allowance(Duration time) { options_.busy_allowance = time; }
   // Sets how long a worker of this node has waited for others so far. Heartbeats carry the value.
   void set_waited(Duration own) { status_.set_waited(options_.self, own); }
@@ -97,38 +111,41 @@ class ClusterStateMachine : public StateMachine {
   // Sets how to find out whether this node has joined a running job and still waits for the model.
   // Such a node lets the others decide first who is removed (roll_call.h).
   void set_model_check(std::function<bool()> lacks_model) { lacks_model_ = std::move(lacks_model); }
-  // Sets the record of finished work from which the job resumes. Call it before the first event,
-  // or, if the node has other state machines that must become ready
-  // (ClusterOptions::state_machines), from the hook that recreates them for a new membership
-  // (NodeCore's on_renew).
+  // Sets the record of finished work from which the job resumes. Call it before the first event. If
+  // the node has other state machines that must become ready before work starts
+  // (ClusterOptions::state_machines), it may instead be called from NodeCore's on_renew, the
+  // callback that recreates them for a new membership.
   // REQUIRES: this node has not reported that it is ready under the current membership.
   void resume_from(ProgressLog log) { calls_.resume_from(std::move(log)); }
 
  private:
-  // In the phase `parting` the workers are being stopped for a new membership.
+  // The node is `idle` before the first event, `joining` until it is in a membership, and
+  // `connecting` until work starts under that membership. In the phase `parting` the workers are
+  // being stopped for a new membership.
   enum class Phase : uint8_t { idle, joining, connecting, running, parting, over };
-  // The kinds of timer.
+  // The kinds of timer: the start, the periodic tick for heartbeats and timeouts, the next attempt
+  // to connect, and the end of the wait for the leader's answer to a reported failure.
   enum class Tag : uint64_t { begin = 0, tick = 1, dial = 2, end_wait = 3 };
 
   // How this node gets into the job.
   struct Joining {
     NodeId leader{0};  // the node that admits others, as long as this one has no membership
     std::string leader_address;
-    bool requested = false;
-    Instant waiting_since;  // to be admitted, or for work to start under the current membership
-    Duration logged_wait;   // how long it had waited when that was last logged
+    bool requested = false;  // this node has asked to join
+    Instant waiting_since;   // to be admitted, or for work to start under the current membership
+    Duration logged_wait;    // how long it had waited when that was last logged
   };
   // How far this node has come towards starting work under the current membership.
   struct Readiness {
     bool connected = false;       // Connected has been emitted
     uint32_t state_machines = 0;  // how many of the node's other state machines are ready
     Ready message;                // tells the leader that this node is ready
-    bool sent = false;
+    bool sent = false;            // `message` has been sent
   };
   // On the leader, under the current membership.
   struct Rebalancing {
-    bool wanted = false;
-    int deferrals = 0;  // DeferRebalancing calls (calls.h) that are still in force
+    bool wanted = false;  // RebalanceReady has arrived
+    int deferrals = 0;    // calls that postpone it and are still in force (DeferRebalancing)
   };
   // A failure with which this node ends if nothing else has happened by the deadline.
   struct PendingFailure {
@@ -145,7 +162,8 @@ class ClusterStateMachine : public StateMachine {
   void on_timer(uint64_t tag, Instant now, Outbox& out);
   void on_message(const Envelope& message, Instant now, Outbox& out);
   bool on_leader_message(const Envelope& message, Instant now, Outbox& out);
-  // These two return false if the message is invalid.
+  // These two handle the messages of SumTree: a child's partial sum, and the total from the parent.
+  // They return false if the message is invalid.
   bool on_part_of_child(const Envelope& message, Instant now, Outbox& out);
   bool on_sum(const Envelope& message, Outbox& out);
   void add_to_sum(ReducePart part, Instant now, Outbox& out);
@@ -159,7 +177,8 @@ class ClusterStateMachine : public StateMachine {
   void begin(Instant now, Outbox& out);
   void tick(Instant now, Outbox& out);
   Heartbeat next_heartbeat(Instant now);
-  // Whether this node now exchanges heartbeats with all others, and not only with the leader.
+  // Whether this node now exchanges heartbeats with all others, as even a large job does while
+  // something is wrong.
   bool is_on_alert(Instant now) const;
   // Tells the failure detector from whom to expect heartbeats, and returns those peers.
   std::vector<NodeId> choose_heartbeat_peers(Instant now);
@@ -174,7 +193,8 @@ class ClusterStateMachine : public StateMachine {
   void on_membership(Membership membership, Instant now, Outbox& out);
   void adopt(Membership membership, Instant now, Outbox& out);
   void connect_to_members(Instant now, Outbox& out);
-  void open_link(NodeId peer, Instant now, Outbox& out);  // if it is an unopened one
+  // A large job opens most links only when they are needed. These two open such links.
+  void open_link(NodeId peer, Instant now, Outbox& out);
   void open_all_links(Instant now, Outbox& out);
   void send_ready_if_due(Outbox& out);
   void start(const Start& start, Instant now, Outbox& out);
@@ -186,12 +206,14 @@ class ClusterStateMachine : public StateMachine {
   void restore_membership(Generation stored, Outbox& out);
 
   // Failed links in a job that survives failures: state_machine_failures.cc.
+  // Whether the job survives failures, has a membership and has not ended.
   bool tracks_members() const;
   void on_member_lost(NodeId peer, MemberLinks::Cause cause, const std::string& why, Instant now,
                       Outbox& out);
   void on_link_report(NodeId from, Generation generation, const Heartbeat& heartbeat, Instant now,
                       Outbox& out);
   void review_links(Instant now, Outbox& out);
+  // Sends a heartbeat at once to the peers whose links have changed and to the roll call's holder.
   void announce_links(std::set<NodeId> changed, Instant now, Outbox& out);
   void end_roll_call(Instant now, Outbox& out);
   void act_on_roll_call(const Survivors& survivors, const LinkReport& own, Instant now,
@@ -204,6 +226,7 @@ class ClusterStateMachine : public StateMachine {
   void report_load_failure(Instant now, Outbox& out);
   bool others_can_continue() const;
   JobOver outcome_of(const Failed& cause, bool others_continue) const;
+  // Whether to accept the message End, which ends the job, from a node that is not the leader.
   bool may_end(NodeId sender) const;
   void on_end(const End& end, NodeId sender, Outbox& out);
   void on_leave_requested(const LeaveAsked& request, Outbox& out);

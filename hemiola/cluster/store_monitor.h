@@ -1,9 +1,9 @@
 // What one node knows about the condition of the membership store, which is the service that holds
-// the list of the job's nodes (net/membership/membership_store.h).
+// the *membership*, the list of the job's current nodes (net/membership/membership_store.h).
 //
 // The store may stop answering, may lose the membership (for example when etcd restarts without its
-// data), or may be taken over by another run with the same name. Training continues in all three
-// cases, but the node must know about them before it changes the *membership*, which is that list.
+// data), or may be taken over by another run (execution) of a job with the same name. Training
+// continues in all three cases, but the node must know about them before it changes the membership.
 #pragma once
 
 #include <optional>
@@ -15,15 +15,17 @@ namespace hemiola {
 
 class StoreMonitor {
  public:
-  // The store has failed to answer, or has answered. Both log a message if that is a change.
+  // Call these when the store has failed to answer, and when it has answered. Both add a log
+  // message to `out` if that is a change.
   void on_unreachable(const std::string& why, Instant now, Outbox& out);
   void on_answer(Outbox& out);
   const std::optional<Instant>& unreachable_since() const { return unreachable_since_; }
-  // This node itself was suspended for this long. That time does not count as an outage of the
-  // store.
+  // Call this when this node's own process has not run for the time `suspended`. That time does not
+  // count as an outage of the store.
   void discount(Duration suspended, Instant now);
 
-  // While this node joins: the store shows a membership, or shows none.
+  // While this node joins the job, call these when the store holds a membership, and when it holds
+  // none.
   void on_membership_present();
   void on_membership_absent(Instant now);
   bool has_seen_membership() const { return has_seen_membership_; }
@@ -35,8 +37,9 @@ class StoreMonitor {
   void set_belongs_to_other_run(bool other) { belongs_to_other_run_ = other; }
 
   // Chooses the generation (the number of a membership) under which node `self` stores a lost
-  // membership again. It is larger than any that may have followed `last` unnoticed, and no other
-  // node chooses the same one.
+  // membership again. `last` is the latest generation that the node knows. The result is larger
+  // than any generation that the store may have held after `last` without the node noticing, and no
+  // other node chooses the same one.
   Generation next_restore_generation(NodeId self, uint32_t max_nodes, Generation last);
 
  private:

@@ -1,18 +1,21 @@
-// Carries small sums over all workers, which also serve as barriers, along a tree of the nodes.
+// An all-reduce of a few numbers over all workers, along a tree of the nodes. Such sums also serve
+// as barriers. Successive sums are numbered, and each is called a *round*.
 //
 // If every worker sent its contribution to the *leader*, the node that coordinates the job, the
 // leader would handle two messages for each of them. Instead each node adds up the contributions
 // (*parts*) of its own workers and of up to kFanOut children, and sends one part to its parent. The
 // leader is the root. It completes the sum (work_coordinator.h), which then travels back down.
 //
-// A subtree consists of consecutive members, the first of which is its root. With 256 nodes, the
-// leader's children are the members 1, 32, 64, ..., and no node is more than three links away. With
-// up to kFanOut + 1 nodes, all are children of the leader. The tree depends only on the number of
-// nodes, and so does the order of the additions.
+// A subtree consists of nodes that are consecutive in the *membership* (the ordered list of the
+// job's nodes, or *members*), the first of which is its root. With 256 nodes, the leader's children
+// are the members 1, 32, 64, ..., and no node is more than three links away. With up to kFanOut + 1
+// nodes, all are children of the leader. The tree depends only on the number of nodes, and so does
+// the order of the additions.
 //
-// Messages are lost when a link breaks. A broken link of the leader leads to a new membership (list
-// of the job's nodes), under which the sum begins again. When any other link is restored, the child
-// resends the parts that have no answer yet, and the parent resends the latest sum.
+// Messages are lost when a link (the connection between two nodes) breaks. A broken link of the
+// leader leads to a new membership, under which the sum begins again. When any other link is
+// restored, the child resends the parts for which it has not received the sum yet, and the parent
+// resends the latest sum.
 #pragma once
 
 #include <cstdint>
@@ -37,28 +40,33 @@ struct TreePosition {
   uint32_t subtree_end = 0;  // the first rank after the node's subtree
 };
 
-// One node's share of the work, under one membership.
+// What one node does in the tree. An object serves for one membership. Its methods put the messages
+// to send into `out`.
 class SumTree {
  public:
   // A node that is not a member takes no part.
   SumTree(NodeId self, const Membership& membership);
 
   NodeId parent() const { return parent_; }
-  // Whether a part from this sender belongs here. It never does on the leader.
+  // Whether `from` is a child of this node, and `part` is from workers of this node's subtree. It
+  // is always false on the leader, where work_coordinator.h takes the parts.
   bool expects(NodeId from, const ReducePart& part) const;
 
   // Takes the part of one of this node's workers, or of a child. Returns why it is invalid, or an
   // empty string.
   [[nodiscard]] std::string add(ReducePart part, Instant now, Outbox& out);
-  // Passes on the result of a round, which has come from the parent. `body` is its ReduceSum.
+  // Passes on the result of a round, which has come from the parent. `body` is the encoded message
+  // with that result (a ReduceSum).
   void pass_down(uint32_t round, const Bytes& body, Outbox& out);
   void on_link_restored(NodeId peer, Outbox& out);
 
  private:
   NodeId parent_;
   std::vector<NodeId> children_;
-  std::optional<Reducer> reducer_;      // only on nodes that have both a parent and children
-  std::vector<ReducePart> unanswered_;  // sent to a parent that is not the leader
+  // Adds up the parts. It exists only on nodes that have both a parent and children.
+  std::optional<Reducer> reducer_;
+  // Parts whose sum has not come back yet. They are kept only if the parent is not the leader.
+  std::vector<ReducePart> unanswered_;
   bool parent_is_leader_ = true;
   std::optional<Bytes> latest_sum_;
 };

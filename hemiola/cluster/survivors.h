@@ -1,28 +1,31 @@
 // Which nodes should continue when some links between them have failed?
 //
 // Training needs a working link between every two members, so one end of each failed link has to be
-// removed from the *membership*, the ordered list of the job's nodes. Removing whoever is accused
-// first would let one node that receives nothing evict all healthy ones. Instead the choice is made
-// once, from the reports of all nodes that can be reached:
+// removed from the *membership*, the ordered list of the job's nodes. Removing a node as soon as
+// another reports it as silent would let one node that receives nothing evict all healthy ones.
+// Instead one node, the *deciding node*, makes the choice once, from the reports of all nodes that
+// it can reach:
 //
 //  1. A node that has no good link to any reachable node is unreachable, and is removed.
 //  2. If failed links remain, one end of each is removed. In order of importance, the choice keeps
-//     a quorum (see below), does not remove two neighbours in the membership (each holds the backup
-//     of the previous one's rows of the model), removes few nodes, and keeps the deciding node and
-//     the oldest members.
+//     a quorum (see below), does not remove two neighbours in the membership (the members form a
+//     ring, in which each holds the backup of the previous one's *rows*, its part of the
+//     model's parameters), removes few nodes, and keeps the deciding node and the oldest members.
 //
-// For example, if node 0 has lost nodes 2 and 3, but node 1 hears everybody, only node 0 goes.
+// For example, if the links from node 0 to nodes 2 and 3 have failed, but node 1 hears everybody,
+// only node 0 is removed.
 //
-// The deciding node has no report from the nodes that it has lost, so it cannot see the links among
-// them. If it removes itself and one of those links has failed, the next membership must remove
-// another node, before any row has a new backup. Two rules keep that from losing rows. First, two
-// nodes count as neighbours if they were neighbours in any membership since the nodes last trained.
-// Second, a choice is marked (waiting_may_save_rows) if it keeps two such unseen nodes and removing
-// either would lose rows. A node that sees more can then decide first.
+// The deciding node has no report from the nodes that it cannot reach, so it cannot see the links
+// among them. If it removes itself and one of those links has failed, the next membership must
+// remove another node, before any row has a new backup. Two rules keep that from losing rows.
+// First, two nodes count as neighbours if they were neighbours in any membership since the nodes
+// last trained. Second, a choice is marked (waiting_may_save_rows) if it keeps two nodes that have
+// not reported, and removing either would lose rows. The deciding node can then wait, so that a
+// node with more reports decides first.
 //
 // The survivors have a quorum if they are at least half of the members that may still be running.
-// Two halves can both have one; the service that stores the membership then accepts only the first
-// one's proposal.
+// Two halves can both have one; the service that stores the membership then accepts only the new
+// membership of the half that proposes one first.
 #pragma once
 
 #include <map>
@@ -38,9 +41,10 @@ struct Connectivity {
   NodeId self;  // the node that decides
   // The lists of bad links from `self` and from each node with which it has a working link.
   std::map<NodeId, LinkReport> reports;
-  // Nodes that do not count towards the quorum if they are unreachable, because they have ended.
+  // Nodes that do not count towards the quorum if they are unreachable, because their processes are
+  // known to have exited.
   std::set<NodeId> ended;
-  bool self_must_stay = false;  // because it stores the membership
+  bool self_must_stay = false;  // `self` hosts the service that stores the membership
   // The members with which `self` last began to train, and those of each later membership. Backups
   // move before training begins, so a row's two copies may be on neighbours in any of these lists.
   std::vector<std::vector<Member>> recent_rings;
@@ -48,14 +52,15 @@ struct Connectivity {
 
 struct Survivors {
   std::set<NodeId> removed;
-  bool only_unreachable_removed = true;  // step 1 was enough
+  bool only_unreachable_removed = true;  // step 1 above was enough
   // True in two cases. Either two neighbours are removed, which loses rows, although one of them
   // may still be running. Or rows would be lost if a link has failed that the deciding node cannot
   // see.
   bool waiting_may_save_rows = false;
-  // The neighbour of a removed node has gone since the members last trained, so rows are lost too.
+  // A node is removed although its neighbour in an earlier membership is removed too, or has gone
+  // since the members last trained. That also loses rows.
   bool follows_its_neighbour = false;
-  uint32_t staying = 0;           // members
+  uint32_t staying = 0;           // members that are not removed
   uint32_t possibly_running = 0;  // members that are not known to have ended
 
   bool has_quorum() const { return 2 * staying >= possibly_running; }
@@ -64,7 +69,7 @@ struct Survivors {
 Survivors choose_survivors(const Membership& membership, const Connectivity& known);
 
 // Fills in `staying` and `possibly_running` for a given choice. Nodes that are leaving the job
-// gracefully are no members, but still have their rows, so they count if the members alone have no
+// gracefully are not members, but still have their rows, so they count if the members alone have no
 // quorum.
 Survivors count_survivors(const Membership& membership, const std::set<NodeId>& removed,
                           const std::set<NodeId>& ended);

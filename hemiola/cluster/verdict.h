@@ -1,5 +1,6 @@
-// Decides whether a failure ends the job or only removes a node, and writes the reason for the
-// user. The functions are pure, so the result does not depend on the node that evaluates them.
+// Decides whether a failure ends a distributed training job or only removes a node, and writes the
+// reason for the user. The functions are pure, so the result does not depend on the node that
+// evaluates them.
 #pragma once
 
 #include <map>
@@ -15,12 +16,14 @@ namespace hemiola {
 
 // The reason with which a job ends if only newly joined nodes are left.
 inline constexpr const char* kModelIsLost = "all nodes that had the trained model are lost";
-// The beginning of the reason when nodes cannot know whether others continue without them.
+// The beginning of the reason when some nodes (one *side* of a network partition) have lost contact
+// with the rest, and cannot know whether the rest continue without them.
 inline constexpr const char* kCutOff = "this side is cut off: ";
 
-// If `gone` is not set, the failure ends the job. Otherwise a job that survives failures may
-// continue without that node. In such a job, failed links are not judged here but by asking all
-// nodes which of their links work (roll_call.h).
+// The decision about a failure. If `gone` is not set, the failure ends the job. Otherwise a job
+// that is configured to survive failures may continue without the node `gone`. In such a job,
+// failed links (connections between two nodes) are not judged here but by asking all nodes which of
+// their links work (roll_call.h).
 struct Verdict {
   std::string reason;
   std::optional<NodeId> gone = std::nullopt;
@@ -33,15 +36,17 @@ Verdict judge_failure(const Failed& failed, NodeId from, NodeId judge);
 // True if machines or links have failed rather than the job, so that it may succeed when restarted.
 bool is_retryable(const Failed& failed);
 
-// Describes how the training data of `node` differ from those of `self`; empty if no difference is
-// known.
+// Describes how the training data of `node` differ from those of `self`, given their fingerprints
+// (hashes and sizes) `there` and `here`. The result is empty if no difference is known.
 std::string judge_data(NodeId node, const DataFingerprint& there, NodeId self,
                        const DataFingerprint& here);
 
-// Some nodes have not joined in time: names them, and says how many are here.
+// The verdict if the nodes in `missing` have not joined in time. Its reason names them, and says
+// how many nodes have joined.
 Verdict judge_absence(std::span<const NodeId> missing, const ClusterOptions& options);
 
-// All nodes have joined, but some could not connect to all others in time.
+// The verdict if all nodes have joined, but those in `missing` could not connect to all others in
+// time.
 Verdict judge_unready(std::span<const NodeId> missing, const ClusterOptions& options);
 
 }  // namespace hemiola

@@ -1,10 +1,12 @@
-// What the leader, the node that coordinates the job, does for the work itself. It assigns blocks
-// (parts of the training data) to workers, computes sums over all workers, ends each pass over the
+// What the leader, the node that coordinates the job, does to organise the training itself, as
+// opposed to managing the set of nodes. It assigns blocks (parts of the training data) to workers,
+// computes sums of numbers that all workers contribute (an all-reduce), ends each pass over the
 // data, notices when all workers have finished, and measures how long the job has run.
 //
-// Its state is rebuilt whenever the set of nodes changes, from the records of finished work
-// (progress_log.h) in the members' Ready messages, so a new leader needs nothing from the old one.
-// It never ends the job: it returns errors to the Coordinator, which does.
+// Its state is rebuilt whenever the set of nodes changes, from the *progress logs* (records of
+// finished blocks and passes, progress_log.h) that the nodes send in their Ready messages, so a new
+// leader needs nothing from the old one. It never ends the job: it returns errors to its owner, the
+// Coordinator, which does.
 #pragma once
 
 #include <deque>
@@ -35,7 +37,8 @@ class WorkCoordinator {
 
   // How long the job has run.
   Duration elapsed(Instant now) const;
-  // `running_since`: when the job had run for `elapsed`; nullopt if the clock does not run yet.
+  // Sets the job's running time to `elapsed` as of the instant `running_since`. With nullopt, the
+  // time stays at `elapsed` and does not advance yet.
   void set_clock(Duration elapsed, std::optional<Instant> running_since);
 
   // Work under a new membership (set of nodes) begins with these three calls, in this order.
@@ -43,31 +46,37 @@ class WorkCoordinator {
   void on_membership_changed(Instant now);
   void on_ready(const Ready& ready);
   void start(Instant now);
-  // The node is removed at its own request before the work has first begun, so it is not lost.
+  // Notes that the node has left at its own request before training first began, so that the job's
+  // statistics do not count it as failed.
   void on_left_before_work(NodeId node) { left_before_work_.insert(node); }
 
   // These return an error that must end the job, or an empty string. A *plan* says how the data of
-  // a pass are divided into blocks.
+  // a pass are divided into blocks. A WantBlock is a worker's request for blocks, and a ReducePart
+  // is the contribution of some consecutive workers to a sum.
   [[nodiscard]] std::string on_plan(uint32_t pass, std::shared_ptr<const BlockPlan> plan,
                                     Outbox& out);
   [[nodiscard]] std::string on_want_block(const WantBlock& want, Outbox& out);
   [[nodiscard]] std::string on_reduce_part(ReducePart part, Instant now, Outbox& out);
 
-  // Whether all workers of the part exist.
+  // Whether all workers that `part` claims to come from exist.
   bool covers(const ReducePart& part) const { return reducer_.covers(part); }
-  // The node's latest heartbeat had this Heartbeat::awaited_sum.
+  // Notes the sum for which all workers of the node are waiting, if any, according to its latest
+  // heartbeat. Sums are numbered consecutively, and `round` is that number.
   void note_awaited_sum(NodeId node, std::optional<uint32_t> round) { awaited_sums_[node] = round; }
 
   void on_blocks_done(const BlocksDone& done, Instant now, Outbox& out);
   // Returns true once all workers have finished.
   bool on_finished(WorkerId worker, Instant now);
 
-  // Assigns no blocks until the workers have next tried to end a pass, which they do with a sum.
+  // Refuses requests for blocks until the workers have completed the next of the sums with which
+  // they try to end a pass. If a block was refused while some were left, that sum does not end the
+  // pass.
   void pause() { paused_ = true; }
   // Assigns no more blocks, under this membership or a later one, so that the workers finish.
   void stop(Outbox& out);
 
-  // Adds to the leader's heartbeat what workers have been waiting for.
+  // Adds texts to the leader's heartbeat that name the nodes or workers for which the others have
+  // been waiting.
   void describe_waits(Heartbeat& heartbeat, Instant now) const;
 
  private:
@@ -86,8 +95,8 @@ class WorkCoordinator {
   ProgressLog log_;
   ProgressLog log_at_start_;  // what was done when work began under this membership
 
-  // Statistics of the latest change of the membership, for History (history.h):
-  std::optional<Instant> interrupted_since_;
+  // Statistics of the latest change of the membership, for the job's history (history.h):
+  std::optional<Instant> interrupted_since_;  // when the change stopped the work
   uint64_t unfinished_reported_ = 0;  // blocks that must be repeated, according to the members
   uint64_t unfinished_assigned_ = 0;  // the same, according to this leader's own records
   RowsRecovered rows_recovered_;
@@ -101,10 +110,12 @@ class WorkCoordinator {
   bool paused_ = false;
   bool stopping_ = false;
 
-  // Adds up the contributions of the leader's workers and of its children (sum_tree.h).
+  // Sums are passed up a tree of nodes whose root is the leader (sum_tree.h). This adds up the
+  // contributions of the leader's own workers and of its children in that tree.
   Reducer reducer_{0};
   std::optional<ReducePart> complete_sum_;  // while it waits for reports of finished blocks
-  // The BlocksDone messages that sums have announced, minus those that have arrived.
+  // Each contribution to a sum says how many BlocksDone messages (reports of finished blocks) were
+  // sent before it. This is their total, minus those that have arrived.
   int64_t block_reports_missing_ = 0;
   std::map<NodeId, std::optional<uint32_t>> awaited_sums_;
 

@@ -1,10 +1,11 @@
 // Serves the calls (requests to the node's event loop, calls.h) by which one node's workers ask for
-// work, compute sums and finish. It also keeps the node's copy of the progress log, which records
-// the finished work (progress_log.h).
+// work, sum values over all workers of the job, and finish. It also keeps the node's copy of the
+// progress log, which records the finished work (progress_log.h).
 //
 // Most calls become a message to the leader, the node that coordinates the job, and stay pending
 // until its answer arrives. The log is kept up to date from the blocks (parts of the training data)
-// that workers finish, and from the results that the leader sends after each pass over the data.
+// that workers finish, and from the results that the leader sends after each *pass*, which is one
+// loop over all blocks, such as an epoch.
 #pragma once
 
 #include <map>
@@ -29,11 +30,12 @@ class WorkerCalls {
       : options_(options), membership_(membership) {}
 
   const ProgressLog& log() const { return log_; }
-  // True if this node has worked in this job, or has heard from a node that has.
+  // True if this node has trained in this job, or has heard from a node that has.
   bool knows_of_work() const { return !log_.history().empty(); }
-  // How many blocks the workers had received but not finished when they last worked.
+  // How many blocks this node's workers have received but not finished since start_work().
   size_t unfinished_blocks() const { return unfinished_blocks_.size(); }
-  // The round of the sum for which all workers of this node are waiting, if there is one.
+  // If all workers of this node are waiting for a sum, this is its sequence number. Sums are
+  // numbered from 0 under each membership.
   std::optional<uint32_t> awaited_sum() const;
 
   // Sets the log of a job that is resumed from a checkpoint.
@@ -46,7 +48,8 @@ class WorkerCalls {
   void discard_log();
   // Forgets the pending calls without completing them.
   void drop_pending() { pending_.clear(); }
-  // Completes the pending Finish calls if the job has succeeded, and forgets all others.
+  // Completes the pending calls of finish() if the job has succeeded (`ok`), and forgets all other
+  // calls.
   void on_job_over(bool ok, Outbox& out);
 
   // Calls of workers. request_blocks() asks the leader for work, whereas take_fixed_block() takes
@@ -55,16 +58,19 @@ class WorkerCalls {
   // REQUIRES: start_work() was called under the current membership.
   void request_blocks(NextBlock& call, Instant now, Outbox& out);
   void take_fixed_block(NextBlock& call, bool job_is_stopping, Outbox& out);
-  // Returns the worker's contribution, which the caller sends up the tree of sums (sum_tree.h).
+  // Returns the worker's contribution, which the caller sends towards the leader along the tree of
+  // nodes in which sums are formed (sum_tree.h).
   [[nodiscard]] ReducePart reduce(Reduce& call, Instant now, Outbox& out);
   void finish(ClusterCall& call, Instant now, Outbox& out);
 
-  // Messages from other nodes.
+  // Messages from other nodes: blocks that were finished, the leader's answer to a request for
+  // blocks, and the result of a sum.
   void on_blocks_done(const BlocksDone& done);
   void on_give_block(const GiveBlock& give, Outbox& out);
   void on_reduce_sum(const ReduceSum& sum, Outbox& out);
 
-  // Logs what workers have been waiting for, according to the leader's latest heartbeat.
+  // Writes a diagnostic message that says what long-blocked workers are waiting for, according to
+  // the leader's latest heartbeat.
   void log_long_waits(const Heartbeat& leader_status, Instant now, Outbox& out);
 
  private:
@@ -76,7 +82,7 @@ class WorkerCalls {
   // How far a worker has come in a pass whose blocks are assigned in advance (NextBlock::fixed).
   struct FixedShare {
     uint32_t pass = 0;
-    size_t next = 0;
+    size_t next = 0;  // an index into `blocks`
     std::vector<uint32_t> blocks;
   };
 

@@ -2,7 +2,16 @@
 //
 // A Codec is immutable and may be used by any thread. What an encoder must remember between
 // messages is in a separate CodecMemory. Both ends know the codec and the length of the vector, so
-// a message contains neither. kinds.h describes the individual codecs.
+// a message contains neither. These are the codecs, which kinds.h describes in detail:
+//
+//   none       the floats as they are
+//   bf16       each value as a bfloat16
+//   quantise   each value rounded at random to a few bits, with one scale per *bucket* of values
+//   topk       only the values of largest magnitude
+//   sign       one bit per value, times the mean magnitude of its bucket
+//   lowrank    two low-rank factors of each matrix in the vector (PowerSGD)
+//
+// For example, with 4 bits per value:
 //
 //   const auto codec = make_codec("quantise(4)");
 //   std::vector<std::byte> message(codec->bytes_for(x.size()));
@@ -12,8 +21,8 @@
 // Guarantees:
 // - For a given seed, all machines write the same bytes and decode the same floats, whatever their
 //   instruction set, so the nodes' copies of a model stay bitwise equal.
-// - An infinity or NaN is not hidden. Under quantise and sign, its whole bucket (the values that
-//   share a scale) decodes to values that are not finite, and under lowrank its whole matrix.
+// - An infinity or NaN is not hidden. Under quantise and sign, its whole bucket decodes to values
+//   that are not finite, and under lowrank its whole matrix.
 // - Decoding validates its input. A message of the wrong size, or with indices outside the vector,
 //   is refused and changes nothing.
 #pragma once
@@ -68,24 +77,27 @@ class Codec {
   virtual size_t encode(std::span<const float> x, CodecMemory& memory, Random& random,
                         std::span<std::byte> out) const = 0;
 
-  // Replaces `out`, which has the length of the vector.
+  // Decodes the message into `out`, which has the length of the vector.
   [[nodiscard]] Refusal decode(std::span<const std::byte> message, std::span<float> out) const {
     return decode_into(message, out.size(), {out.data()});
   }
-  // out += weight * vector; the same floats as with the result of decode().
+  // Adds `weight` times the decoded vector to `out`. The result is exactly the same as if the
+  // vector had first been obtained from decode().
   [[nodiscard]] Refusal decode_add(std::span<const std::byte> message, float weight,
                                    std::span<float> out) const {
     return decode_into(message, out.size(), {out.data(), true, weight});
   }
-  // Implements both of the above, for a vector of n values.
+  // Implements both of the above, for a vector of n values. `into` has the destination, whether to
+  // add to it, and the weight.
   [[nodiscard]] virtual Refusal decode_into(std::span<const std::byte> message, size_t n,
                                             const DecodeInto& into) const = 0;
 
-  // The largest message for a vector of n.
+  // The largest size in bytes of a message for a vector of n values.
   virtual size_t bytes_for(size_t n) const = 0;
   // For vectors of n values, an upper bound on |error|^2 / |x|^2 (in expectation, if unbiased).
   virtual double error_bound(size_t n) const = 0;
-  // Whether the expected decoded vector differs from the input, so that error feedback is needed.
+  // Whether the expected decoded vector differs from the input, so that error feedback (adding the
+  // error of each message to the next vector) is needed.
   virtual bool biased() const = 0;
 };
 

@@ -11,12 +11,15 @@
 
 namespace hemiola::test {
 
+// The codecs to test. The arguments are quantise(bits per value, values that share a scale),
+// topk(fraction of the values that are sent) and lowrank(rank). `sign` sends one bit per value.
 inline const char* const kCodecs[] = {
     "none",      "bf16", "quantise(2, 256)", "quantise(4, 512)", "quantise(8, 512)",
     "topk(0.1)", "sign", "lowrank(2)"};
 
-// Vector lengths around the sizes at which the kernels change their path: those of SIMD registers,
-// of packed blocks, and of buckets (the values that share a scale).
+// Vector lengths around the sizes at which the codecs' inner loops switch to other code: the sizes
+// of SIMD registers, of the blocks of values whose bits are packed together, and of buckets (the
+// values that share a scale).
 inline const size_t kLengths[] = {0,   1,   2,   3,   7,    8,    15,   16,   17,   31,  32,  33,
                                   63,  64,  65,  100, 127,  128,  129,  255,  256,  257, 511, 512,
                                   513, 640, 767, 768, 1000, 1023, 1024, 1025, 2049, 5000};
@@ -45,6 +48,7 @@ inline std::vector<float> decoded(const Codec& codec, const Message& message, si
   return out;
 }
 
+// The sum of the squares of the values.
 inline double squares(std::span<const float> x) {
   double sum = 0;
   for (const double v : x) sum += v * v;

@@ -1,4 +1,4 @@
-// Error feedback, which makes a biased codec usable for training.
+// Error feedback, which makes a biased codec (a method of lossy compression) usable for training.
 //
 // A codec such as top-k would never send some components. The sender therefore keeps the error of
 // each message, the residual, and adds it to the next vector. Each sequence of messages needs its
@@ -15,19 +15,21 @@
 namespace hemiola {
 
 // Invariant, up to rounding: the sum of all decoded vectors plus residual() equals the sum of all
-// inputs. Losing the residual would lose progress, so it is added back to the values when the job's
-// set of nodes changes, and it is saved in checkpoints.
+// inputs. Losing the residual would lose progress, so it is saved in checkpoints, and when the
+// job's set of nodes changes, the caller adds it to the model's parameters by means of
+// drain_residual().
 class ErrorFeedback {
  public:
   // `codec` must outlive this. Works for unbiased codecs too, but does not help them.
   explicit ErrorFeedback(const Codec& codec) : codec_(&codec) {}
 
-  // Encodes x plus the residual like Codec::encode, and keeps the error as the new residual. All
-  // vectors must have the same length.
+  // Encodes x plus the residual into `out`, like Codec::encode, and keeps the error as the new
+  // residual. Returns the number of bytes written. All vectors must have the same length.
   size_t encode(std::span<const float> x, Random& random, std::span<std::byte> out);
 
-  // Adds the residual, multiplied by `times`, to x, and clears the residual. If the last message
-  // was `unsent`, the residual from before that message is added instead.
+  // Adds the residual, multiplied by `times`, to x, and clears the residual. Set `unsent` if the
+  // last message was encoded but has not taken effect. The residual from before that message is
+  // then added instead.
   void drain_residual(std::span<float> x, float times, bool unsent);
 
   // Empty before the first message.
@@ -37,7 +39,8 @@ class ErrorFeedback {
 
   // Restores the state from a checkpoint.
   void restore(std::vector<float> residual, CodecMemory memory);
-  // The fields to save and to load; their names begin with `name`.
+  // Lists the residual and the codec's memory in `fields`, through which a checkpoint saves and
+  // loads them. Their names begin with `name`.
   void state(const std::string& name, StateFields& fields);
 
  private:

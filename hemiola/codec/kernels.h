@@ -3,7 +3,8 @@
 //
 // All variants produce the same bytes and floats, so that copies of a model on different hardware
 // stay equal. Like hemiola/kernels/vec_kernels.h, this header must not include any inline
-// functions.
+// functions, because the linker could keep a copy that was compiled for an instruction set that the
+// CPU lacks.
 #pragma once
 
 #include <cstddef>
@@ -19,43 +20,48 @@ struct DecodeInto {
 };
 
 // Some rows of a parameter matrix, and the same rows of the *base*, an earlier copy from which
-// changes are measured. Row k is at keys[k] * stride, or at k * stride if `keys` is null. In a
-// message the rows have no padding.
+// changes are measured. There are `rows` rows of `width` floats. Row k is at keys[k] * stride, or
+// at k * stride if `keys` is null. In encoded form the rows have no padding.
 struct BasedRows {
   float *values, *base;
   const uint32_t* keys;
   size_t rows, width, stride;
 };
 
-// Messages need no alignment. `bits` is the size of a value's code, which is 2, 4 or 8; a *bucket*
-// is a run of values that share one scale, and its size is a multiple of kCodecBlock.
+// The encoded bytes need no alignment. A value is encoded as a small integer, its *code*, of `bits`
+// bits (2, 4 or 8). A *bucket* is a sequence of consecutive values that share one scale, called its
+// *step*. The parameter `bucket` is the number of values in a bucket, and is a multiple of
+// kCodecBlock.
 //
 // Packing: a block of 8 words of 32 bits holds 8 * 32 / bits values, with value i in word i % 8 at
 // bit i / 8 * bits. The values after the last whole block of a bucket are packed consecutively,
-// lowest bits first. `steps` holds the scale of each bucket as a float.
+// lowest bits first. `steps` holds the step of each bucket as a float.
 struct CodecKernels {
-  static const CodecKernels plain, baseline, avx2, avx512;  // kernels/vec.h selects one
+  // The variants, of which kernels/vec.h selects one. `plain` is a scalar reference for tests, and
+  // `baseline` runs on any CPU.
+  static const CodecKernels plain, baseline, avx2, avx512;
 
-  // Stochastic rounding: the code of x is the signed level just below or above x / step, drawn so
-  // that its expectation is x to within 2^-24 of a step. The random numbers depend only on `key`
-  // and the index. The step is max(largest magnitude, 2^-100) / (2^(bits-1) - 1). It is 0 if all
-  // values are 0, and NaN if one is not finite.
+  // Stochastic rounding: the code of x is the signed integer just below or above x / step, drawn so
+  // that its expectation is x to within 2^-24 of a step. The random numbers depend only on the seed
+  // `key` and the value's index. The step is max(largest magnitude, 2^-100) / (2^(bits-1) - 1). It
+  // is 0 if all values are 0, and NaN if one is not finite.
   void (*quantise)(const float* x, size_t n, unsigned bits, size_t bucket, uint64_t key,
                    unsigned char* steps, unsigned char* codes) = nullptr;
   void (*dequantise)(const unsigned char* steps, const unsigned char* codes, size_t n,
                      unsigned bits, size_t bucket, const DecodeInto& into) = nullptr;
 
-  // One bit for each sign (1: negative), packed likewise; a step is the mean magnitude, or NaN when
-  // that is not finite.
+  // One bit for each sign (1: negative), packed likewise; the step of a bucket is the mean
+  // magnitude of its values, or NaN when that is not finite.
   void (*signs)(const float* x, size_t n, size_t bucket, unsigned char* steps,
                 unsigned char* codes) = nullptr;
   void (*from_signs)(const unsigned char* steps, const unsigned char* codes, size_t n,
                      size_t bucket, const DecodeInto& into) = nullptr;
 
-  // bfloat16, to the nearest, ties to even; NaN stays NaN.
+  // Conversions to and from bfloat16, whose 16-bit values are stored in `halves`. They round to the
+  // nearest, with ties to even, and NaN stays NaN.
   void (*to_bf16)(const float* x, size_t n, unsigned char* halves) = nullptr;
   void (*from_bf16)(const unsigned char* halves, size_t n, const DecodeInto& into) = nullptr;
-  // Encodes values - base.
+  // Encodes the changes, values - base.
   void (*changes_to_bf16)(const BasedRows& rows, unsigned char* halves) = nullptr;
   // Adds the changes to the base, and sets the values to the new base.
   void (*changes_from_bf16)(const unsigned char* halves, const BasedRows& rows) = nullptr;
@@ -64,11 +70,12 @@ struct CodecKernels {
   float (*dot)(const float* x, const float* y, size_t n) = nullptr;
   // y[j] += a * x[j].
   void (*axpy)(float* y, float a, const float* x, size_t n) = nullptr;
-  // The sum over k of factors[k] * rows[k * stride + j], for each j below n.
+  // The sum over k below `rank` of factors[k] * rows[k * stride + j], for each j below n.
   void (*combine)(const float* factors, size_t rank, const float* rows, size_t stride, size_t n,
                   const DecodeInto& into) = nullptr;
 };
 
+// The size of every bucket is a multiple of this many values.
 inline constexpr size_t kCodecBlock = 256;
 
 }  // namespace hemiola

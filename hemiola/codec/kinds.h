@@ -10,26 +10,28 @@ namespace hemiola {
 //
 // - 32 bits: the floats as they are.
 // - 16 bits: bfloat16, rounded to nearest, with 8 bits of precision.
-// - 8, 4 and 2 bits: unbiased quantisation. Values are grouped into buckets, and each is rounded up
-//   or down at random to one of 2^bits - 1 levels between plus and minus the largest magnitude in
-//   its bucket. That magnitude never exceeds the bucket's Euclidean norm, so the bounds of QSGD
-//   hold (Alistarh, Grubic, Li, Tomioka, Vojnovic: QSGD, NIPS 2017, theorem 3.2), and fewer levels
-//   are wasted on values that do not occur.
+// - 8, 4 and 2 bits: unbiased quantisation. Consecutive values are grouped into buckets, and each
+//   value is rounded up or down at random to one of 2^bits - 1 levels between plus and minus the
+//   largest magnitude in its bucket. That magnitude never exceeds the bucket's Euclidean norm, so
+//   the bounds of QSGD hold (Alistarh, Grubic, Li, Tomioka, Vojnovic: QSGD, NIPS 2017, theorem
+//   3.2), and fewer levels than with that norm are wasted on values that do not occur.
 // - 1 bit: the signs, times the mean magnitude of the bucket. Karimireddy, Rebjock, Stich, Jaggi:
 //   Error Feedback Fixes SignSGD (ICML 2019).
 //
-// REQUIRES: `bucket`, the number of values in a bucket, is a multiple of kCodecBlock, and is 0 only
-// for 32 and 16 bits.
+// REQUIRES: `bucket`, the number of values in a bucket, is a multiple of kCodecBlock (256), and is
+// 0 only for 32 and 16 bits.
 std::unique_ptr<const Codec> bits_codec(unsigned bits, size_t bucket);
 
-// Sends the ceil(share * n) values of largest magnitude, preferring the first among equals. The
-// gaps between their indices are varints. Stich, Cordonnier, Jaggi: Sparsified SGD with Memory
-// (NeurIPS 2018). REQUIRES: 0 < share <= 1.
+// Of a vector of n values, sends the ceil(share * n) of largest magnitude, preferring the first
+// among equals. The gaps between their indices are sent as variable-length integers. Stich,
+// Cordonnier, Jaggi: Sparsified SGD with Memory (NeurIPS 2018). REQUIRES: 0 < share <= 1.
 std::unique_ptr<const Codec> topk_codec(double share);
 
-// Sends two factors of rank `rank` for each matrix, computed by one step of a subspace iteration
-// that resumes from the last message. Vogels, Karimireddy, Jaggi: PowerSGD (NeurIPS 2019),
-// algorithm 1. A matrix that would not get smaller is sent as it is. REQUIRES: rank > 0.
+// Treats the vector as a sequence of matrices with these `shapes`, and approximates each by the
+// product of two factors of rank `rank`. They are computed by one step of a subspace (power)
+// iteration, which starts from its result for the previous message. Vogels, Karimireddy, Jaggi:
+// PowerSGD (NeurIPS 2019), algorithm 1. A matrix that would not get smaller is sent as it is.
+// REQUIRES: rank > 0.
 std::unique_ptr<const Codec> lowrank_codec(size_t rank, std::vector<MatrixShape> shapes);
 
 }  // namespace hemiola

@@ -3,14 +3,16 @@
 //
 // Messages about tables hold many short rows, so each row is encoded on its own and has a fixed
 // size. `bf16` rounds each value to 8 significant bits. `quantise(B)` rounds each value to the
-// nearest multiple of a step, which is the smallest power of two for which the row's largest value
+// nearest multiple of a unit, which is the smallest power of two for which the row's largest value
 // fits in B bits. A row may end with optimiser state, such as AdaGrad's sums. Both codings send
 // that as bf16 rounded towards zero, so that a growing sum is never overestimated and small sums
 // are not lost next to large ones.
 //
 // The codings are deterministic and equal on every machine, so the sender knows exactly what the
-// receiver gets. The rounding error of an update stays in the sender's cached copy and is sent with
-// the next update (row_packer.h). The error of a fetched row is corrected by the next fetch.
+// receiver gets. Nodes cache the rows that other nodes store: they *fetch* a row, change their
+// copy, and send back the difference as an update. The rounding error of an update stays in the
+// sender's copy and is sent with the next update (row_packer.h). The error of a fetched row is
+// corrected by the next fetch.
 #pragma once
 
 #include <cstddef>
@@ -22,23 +24,25 @@
 namespace hemiola {
 
 struct RowCoding {
-  enum class Kind : uint8_t { floats, bf16, quantise };
+  enum class Kind : uint8_t { floats, bf16, quantise };  // `floats` means no compression
 
   Kind kind = Kind::floats;
   uint32_t bits = 0;  // quantise: 2, 4 or 8
 
   bool lossy() const { return kind != Kind::floats; }
-  // The coding of fetched rows, which is never coarser than 8 bits.
+  // Given that updates use this coding, returns the coding of fetched rows. It is the same, except
+  // that `quantise` always has 8 bits.
   RowCoding of_reads() const { return {kind, bits == 0 ? 0u : 8u}; }
 };
 
-// Parses none, bf16, quantise(2), quantise(4) or quantise(8). Otherwise throws an Error that lists
-// them.
+// Parses none (for Kind::floats), bf16, quantise(2), quantise(4) or quantise(8). Otherwise throws
+// an Error that lists them.
 RowCoding parse_row_coding(std::string_view text);
 
 // The wire format of one table's rows. Every row takes the same number of bytes, a multiple of 4.
 class RowForm {
  public:
+  // For uncompressed rows of `row_length` floats.
   explicit RowForm(uint32_t row_length) : RowForm(row_length, row_length, {}) {}
   // The first `values` columns belong to the model, and the others are optimiser state.
   RowForm(uint32_t row_length, uint32_t values, RowCoding coding);

@@ -1,5 +1,6 @@
-// Writes rows of a parameter table into messages in their wire format (row_coding.h) and reads them
-// back. Other threads may change a row while it is written.
+// Writes rows (vectors of floats) of a parameter table into messages, and reads them back. In a
+// message a row is either plain floats or compressed with some loss of precision (row_coding.h).
+// Other threads may change a row while it is being written into a message.
 #pragma once
 
 #include <vector>
@@ -10,17 +11,19 @@ namespace hemiola {
 
 class RowPacker {
  public:
-  // `form` gives the row's length and encoding. `to` has room for form.bytes(). Throws
-  // NonFiniteValue.
+  // Encodes `row` into `to`, which has room for form.bytes(). `form` gives the row's length and
+  // encoding. Throws NonFiniteValue if the row contains an infinity or a NaN.
   void put(const RowForm& form, const float* row, std::byte* to);
 
-  // Writes `delta`, the change of a cached row that has not been sent yet. The cache keeps a `base`
-  // for each row, such that value - base is the unsent change. The caller has already added all of
-  // `delta` to `base`. This subtracts the rounding error again, so that the error is sent later.
+  // Encodes `delta`, the change that this node has made to its cached copy of another node's row
+  // and has not sent yet. The cache keeps a vector `base` beside each copy, such that copy - base
+  // is the unsent change. The caller has already added all of `delta` to `base`. This function
+  // subtracts from `base` the part of `delta` that the encoding has rounded away, so that this part
+  // is sent later (error feedback).
   // Returns false if everything was rounded away and nothing needs to be sent.
   bool put_change(const RowForm& form, const float* delta, float* base, std::byte* to);
 
-  // The row's floats, valid until the next call.
+  // Decodes the row at `from`. The returned floats are valid until the next call.
   const float* get(const RowForm& form, const std::byte* from);
 
  private:

@@ -1,6 +1,8 @@
-// The engine's settings for one job as typed values: the sections [job], [sync], [cluster] and
-// [checkpoint]. Applications see them only through EngineSettings (hemiola/engine_settings.h),
-// which fills this struct in, so that the options of the protocols can stay private.
+// The settings of the *engine*, Hemiola's training library, for one job as typed values. They are
+// the sections [job], [sync], [cluster] and [checkpoint] of the job's configuration. An
+// *application*, which is a program built on the engine, may add settings of its own. It sees those
+// of the engine only through EngineSettings (hemiola/engine_settings.h), which fills this struct
+// in, so that the engine's internal option types can stay private.
 #pragma once
 
 #include <algorithm>
@@ -21,32 +23,39 @@ namespace hemiola {
 
 // How the processes of a job reach each other.
 struct ConnectionOptions {
-  bool tcp = false;         // also between nodes on one machine, instead of Unix sockets
-  std::string rendezvous;   // tcp:HOST:PORT, where node 0 listens if srun, mpirun etc. start it
+  bool tcp = false;  // use TCP even between nodes on one machine, instead of Unix sockets
+  // tcp:HOST:PORT, the address at which node 0 listens for the others if an external launcher, such
+  // as srun or mpirun, starts the nodes.
+  std::string rendezvous;
   std::string secret_file;  // holds the secret by which the nodes authenticate each other
-  // The membership (the current set of nodes) can be stored in etcd or in a shared folder. Without
-  // either, the launcher that has started the nodes, or node 0, stores it.
+  // The membership (the current set of nodes) can be stored in etcd or in `membership_dir`, a
+  // folder on a shared file system. Without either, the launcher that has started the nodes, or
+  // node 0, stores it.
   net::EtcdAccess etcd;
   std::string membership_dir;
   net::TlsSettings tls;
 };
 
 struct EngineConfig {
-  using Named = NamedSetting;
+  using Named = NamedSetting;  // a setting's key, its value as text, and where it was written
 
   std::string name = "job";
   uint64_t seed = 1;
-  SyncOptions sync;
+  SyncOptions sync;  // how the workers synchronise the model
+  // The numbers of nodes and workers, and the handling of failures.
   ClusterOptions cluster{.survives_failures = true};
   ConnectionOptions connections;
   CheckpointOptions checkpoint;
 
-  // The settings that the user has written. This list and the next include the application's.
+  // The settings that the user has given explicitly. `named` and `values` also include the
+  // application's settings.
   std::vector<Named> named;
-  // All settings as key and text, including defaults.
+  // The key and the value (as text) of every setting, including those that have their default.
   std::vector<std::pair<std::string, std::string>> values;
-  std::vector<std::string> notices;  // about settings that were written under an old name
+  // Messages for the user about settings that were given under an outdated name.
+  std::vector<std::string> notices;
 
+  // Whether the user has given this setting explicitly.
   bool has_named(std::string_view key) const {
     return std::ranges::any_of(named, [&](const Named& n) { return n.key == key; });
   }
@@ -62,7 +71,7 @@ struct EngineConfig {
   uint32_t max_nodes() const { return std::max(cluster.nodes, cluster.max_nodes); }
   // Whether the job continues when it loses nodes.
   bool survives() const { return cluster.survives_failures && max_nodes() > 1; }
-  // Whether etcd or a shared folder stores the membership instead of the launcher.
+  // Whether the membership is stored in etcd or in a shared folder, and not by the launcher.
   bool has_external_store() const {
     return survives() &&
            !(connections.etcd.endpoints.empty() && connections.membership_dir.empty());

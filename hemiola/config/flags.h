@@ -1,6 +1,7 @@
-// What every node must know about a run besides the job's settings: which run it is, how much to
-// print, and which faults to inject. The supervisor, the process that starts a job's nodes, sends
-// this to each of them.
+// A *job* describes what to train, and a *run* is one execution of it. The Flags are what every
+// node must know about a run besides the job's settings: which run it is, how much to print, and
+// which faults to inject. The supervisor, the process that starts a job's nodes, sends the Flags to
+// each of them.
 #pragma once
 
 #include <string>
@@ -13,11 +14,14 @@ namespace hemiola {
 
 // The checkpoint that a run resumes from.
 struct ResumeFlags {
-  std::string path;  // empty: nothing to resume
-  uint32_t epoch = 0;
-  uint32_t planned_workers = 0;  // the training data were divided into blocks for this many workers
-  // Sequence numbers in this run's checkpoint folder: the checkpoint to resume from, and the newest
-  // one. If they differ, the newer ones are damaged. Both are 0 when resuming from another folder.
+  std::string path;    // empty: nothing to resume
+  uint32_t epoch = 0;  // the number of epochs that were complete at the checkpoint
+  // The number of workers for which the training data were divided into units of work. The resumed
+  // run keeps that division.
+  uint32_t planned_workers = 0;
+  // The checkpoints in this run's checkpoint folder are numbered. `number` is the one to resume
+  // from, and `last` is the newest one. If they differ, the newer ones are damaged. Both are 0 when
+  // resuming from another folder.
   uint32_t number = 0, last = 0;
 
   explicit operator bool() const { return !path.empty(); }
@@ -25,23 +29,26 @@ struct ResumeFlags {
 
 struct Flags {
   // Which run this is. One process decides it for all nodes of the job (runtime/run_choice.h).
-  std::string run_folder;  // the run's folder; empty: it has none
-  // The user has named the folder, so this node uses it even if other nodes have chosen a different
-  // one.
+  std::string run_folder;  // the directory for its checkpoints and results; empty: it has none
+  // Whether the user has specified `run_folder`. If so, this node uses it even if other nodes have
+  // chosen a different one.
   bool named_out = false;
-  std::string mark;     // the run's random id; empty: nobody else knows the folder
-  std::string refusal;  // why the run cannot begin; nodes that join a running job ignore it
+  // The run's random id, by which a node recognises the run's folder. If it is empty, no folder has
+  // been set up for the nodes to share.
+  std::string mark;
+  // An error message if the run cannot begin. Nodes that join a running job ignore it.
+  std::string refusal;
   ResumeFlags resume;
 
-  // What to print, as in Output (hemiola/events.h).
-  bool json = false;
-  bool quiet = false;
-  bool verbose = false;
-  bool terminal = false;
-  bool colour = false;
-  std::string events_file;
+  // What to print, as in the struct Output (hemiola/events.h).
+  bool json = false;        // stdout gets only the run's results as JSON, and text goes to stderr
+  bool quiet = false;       // only warnings and errors
+  bool verbose = false;     // also log messages that are less severe than warnings
+  bool terminal = false;    // the text goes to a terminal, where a progress line can be redrawn
+  bool colour = false;      // the text may use colours and bold type
+  std::string events_file;  // each event, such as an epoch's end, is appended to it as JSON
 
-  Faults faults;  // to inject
+  Faults faults;  // deliberate stalls, exceptions, slowdowns and kills of nodes
 };
 
 inline Output output_of(const Flags& flags) {

@@ -1,6 +1,7 @@
 // The setting sync.scheme, which says how workers synchronise. There are two families: in one,
 // workers read and update single rows of shared tables (parameter matrices), within a staleness
 // bound. In the other, each worker has a replica of the whole model, and the replicas are averaged.
+// The *staleness* of a row is the number of steps by which it lags behind its reader.
 #pragma once
 
 #include <optional>
@@ -13,12 +14,16 @@
 namespace hemiola {
 
 struct Scheme {
-  bool shared = false;                 // one node, whose workers update the same rows directly
-  StalenessRule staleness;             // how old a row may be when it is read
-  std::optional<AverageRule> average;  // empty if the scheme uses tables
-  bool rotate = false;                 // no staleness bound; partitions of rows move between nodes
+  // The scheme "shared": there is one node, whose workers update the same rows in its memory.
+  bool shared = false;
+  StalenessRule staleness;  // how old a row may be when it is read
+  // Which replicas are averaged, and when. Empty if the scheme uses tables.
+  std::optional<AverageRule> average;
+  // The scheme "rotate": groups of rows move to the node that needs them next, and there is no
+  // staleness bound.
+  bool rotate = false;
 
-  std::string name() const;
+  std::string name() const;  // the value of the setting, as parse_scheme() reads it
 };
 
 // Throws Error, which lists the schemes, if `text` is none of them.

@@ -1,4 +1,5 @@
-// For tests: makes engine settings from key=value, and returns the errors of impossible ones.
+// Helpers for tests of EngineSettings, the settings of the Hemiola library itself, as opposed to
+// those of a model or its data.
 #pragma once
 
 #include <initializer_list>
@@ -10,6 +11,8 @@
 
 namespace hemiola {
 
+// Parses assignments of the form key=value, such as "cluster.nodes=3". Throws Error if they are
+// invalid, and names "the test" as the place where they were written.
 inline EngineSettings parsed(std::initializer_list<std::string> assignments) {
   std::vector<NamedSetting> written;
   for (const std::string& assignment : assignments) {
@@ -19,6 +22,7 @@ inline EngineSettings parsed(std::initializer_list<std::string> assignments) {
   return EngineSettings::parse(written);
 }
 
+// The message of the Error that parsed() throws, or an empty string if the assignments are valid.
 inline std::string parse_error(std::initializer_list<std::string> assignments) {
   try {
     parsed(assignments);

@@ -1,9 +1,10 @@
-// The section [sync] of a job's settings: how workers synchronise, which node holds a row of a
-// parameter table, and how messages are compressed.
+// The section [sync] of a job's configuration file: how workers synchronise (the *scheme*, such as
+// SSP or local SGD), which nodes hold a row of a parameter table (the *placement*), and how
+// messages are compressed. A table is a matrix of parameters whose rows are spread over the nodes.
 //
-// Most of these settings depend on each other and on the workload, so they start out unset.
-// declare() binds them to their keys, the user's values are stored, and complete() then chooses the
-// rest and refuses combinations that cannot work.
+// Most of these settings depend on each other and on the model, so they start out unset. declare()
+// registers them under their names (*keys*, such as sync.scheme), so that the user's values can be
+// stored in them. complete() then chooses the rest and refuses combinations that cannot work.
 #pragma once
 
 #include <functional>
@@ -36,16 +37,19 @@ struct SyncOptions {
   double cache_mb = 256;  // the memory of each node for copies of other nodes' rows
 
   bool strict = false;                          // two runs give the same result bit by bit
-  std::map<std::string, StalenessRule> tables;  // by table name: overrides the scheme
+  std::map<std::string, StalenessRule> tables;  // by table name: its own bound on stale reads
   std::map<std::string, Placement> placements;  // by table name: overrides the placement
-  RowCoding coding;        // compression of table rows, derived from average.codec
-  AverageOptions average;  // for averaging replicas; its codec (sync.compress) is also for tables
+  // How the rows of tables are compressed in messages. It is derived from average.codec.
+  RowCoding coding;
+  // The options of the schemes that average replicas. Their method of compression (average.codec,
+  // which is the setting sync.compress) also applies to tables.
+  AverageOptions average;
 
   // Whether the scheme averages replicas of the whole model instead of sharing rows of tables.
   bool averages() const { return scheme->average.has_value(); }
-  // Whether partitions of rows move to the node that works on them next (the placement "rotate").
-  // If `placements` is not empty, only its entries are considered. That is accurate for a workload
-  // with one table; with more, ask placement_of() for each table.
+  // Whether whole partitions (groups of rows) move to the node that works on them next (the
+  // placement "rotate"). If `placements` is not empty, only its entries are considered. That is
+  // accurate for a model with one table; with more, ask placement_of() for each table.
   bool rotates() const;
   size_t cache_bytes() const { return static_cast<size_t>(cache_mb * (1 << 20)); }
   StalenessRule staleness_of(const std::string& table) const;
@@ -59,7 +63,7 @@ struct SyncContext {
   Workload workload;  // properties of the model that decide which schemes fit it
   uint32_t nodes = 1;
   bool may_lose = false;         // nodes may be lost or join while the job runs
-  bool asks_for_tables = false;  // the user has written a setting that only tables have
+  bool asks_for_tables = false;  // the user has written a setting for which is_of_tables() holds
   // Whether the user has written the setting with this key.
   std::function<bool(std::string_view)> is_given = [](std::string_view) { return false; };
 };

@@ -1,14 +1,16 @@
 // The one place that decides what the end of a job means to whoever started it.
 //
 // Schedulers, scripts and the Python package all act on the exit code, so 0 must mean exactly one
-// thing: the job has done all its work, and its model is finite and completely saved. The protocols
-// report the end of a job as a JobOver (core/state_machine.h). It has `ok` unless something failed,
-// and `early` if the job is unfinished but can be resumed. Before they report a complete success,
-// they establish the following:
+// thing: the job has done all its work, and its model has no NaN or infinity and is completely
+// saved. A node's state machines report the end of a job as a JobOver (core/state_machine.h). It
+// has `ok` unless something failed, and `early` if the job is unfinished but can be resumed. Its
+// flags `fenced`, `left` and `alone` say that only this node ends, as described at the exit codes
+// of the same names below. A report of complete success can be trusted, because:
 //  - workers check the model and save it before they report that they have finished;
-//  - the job fails if lost rows of the model had to be reset to initial values, unless the user
-//    allowed that;
-//  - a node that missed the end reads the outcome from the store that records the job's nodes.
+//  - the job fails if parameters that were lost with failed nodes had to be reset to initial
+//    values, unless the user allowed that;
+//  - a node that missed the end reads the outcome from the service (such as etcd) that stores the
+//    list of the job's nodes.
 // Every way of running a job passes its JobOver to the functions below. docs/reference/endings.md
 // is the description for users.
 #pragma once
@@ -19,18 +21,19 @@ namespace hemiola {
 
 inline constexpr int kDoneStatus = 0;
 inline constexpr int kFailedStatus = 1;   // another try cannot help
-inline constexpr int kAgainStatus = 75;   // machines, links or a disk failed (EX_TEMPFAIL)
+inline constexpr int kAgainStatus = 75;   // retry: machines, links or a disk failed (EX_TEMPFAIL)
 inline constexpr int kEarlyStatus = 130;  // unfinished, because somebody asked it to stop
 
-// Only for a node's report to our own launcher (the supervisor process that starts the nodes),
-// which decides whether to replace the node.
+// Only for a node's report to Hemiola's own launcher (the supervisor process that starts the
+// nodes), which decides whether to replace the node.
 inline constexpr int kFencedStatus = 3;  // the others removed it and continue
 inline constexpr int kLeftStatus = 4;    // it left gracefully; the job continues
 inline constexpr int kAloneStatus = 5;   // one of its workers failed; the others continue
 
 inline bool job_finished(const JobOver& over) { return over.ok && !over.early; }
 
-// Why the job has not finished: the code of the failure, or else the one that the flags imply.
+// Why the job has not finished: the specific error code if there is one, or else the code that the
+// flags of `over` imply.
 // REQUIRES: !job_finished(over).
 inline ErrorCode code_of(const JobOver& over) {
   if (over.ok) return over.left ? ErrorCode::left : ErrorCode::interrupted;
@@ -39,15 +42,15 @@ inline ErrorCode code_of(const JobOver& over) {
   return over.early ? ErrorCode::unavailable : ErrorCode::job_failed;
 }
 
-// The exit code of a process that a user or an external launcher has started.
+// The exit code of a process that a user or an external launcher, such as Slurm, has started.
 inline int exit_status(const JobOver& over) {
   if (over.ok) return job_finished(over) ? kDoneStatus : kEarlyStatus;
   const bool again = over.early || over.fenced || exit_code(over.code) == kAgainStatus;
   return again ? kAgainStatus : kFailedStatus;
 }
 
-// The exit code of a node that our launcher has started. The launcher itself exits with 0 only if a
-// node did.
+// The exit code of a node that Hemiola's own launcher has started. The launcher itself exits with 0
+// only if a node did.
 inline int exit_status_for_launcher(const JobOver& over) {
   if (over.left) return kLeftStatus;
   if (!over.ok && over.alone) return kAloneStatus;

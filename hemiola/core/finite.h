@@ -6,8 +6,8 @@
 // The node that finds one is then the node that computed it, and the other nodes' models stay
 // intact.
 //
-// If a protocol's state machine throws NonFiniteValue, the node (core/node_core.h) discards the
-// messages that it was about to send and ends the job.
+// A node runs its distributed protocols as state machines. If one of them throws NonFiniteValue,
+// the node (core/node_core.h) discards the messages that it was about to send and ends the job.
 #pragma once
 
 #include <cstddef>
@@ -22,7 +22,8 @@ class NonFiniteValue : public Error {
   NonFiniteValue();
 };
 
-// These throw NonFiniteValue.
+// These throw NonFiniteValue if any value is NaN or infinite. The second takes the bytes of an
+// array of bfloat16 numbers.
 void require_finite(std::span<const float> values);
 void require_finite_bf16(std::span<const std::byte> values);
 

@@ -1,5 +1,7 @@
-// Message kinds (core/message.h) for the toy protocols of tests, which a node runs instead of the
-// protocol of the parameter tables. No real protocol uses these numbers.
+// Message kinds (the numbers that identify the type of a message; core/message.h) for the toy
+// protocols of tests. A test node runs such a protocol in place of that of the parameter server, so
+// these numbers are in the range that is delivered to the parameter server. No real protocol uses
+// them.
 #pragma once
 
 #include "hemiola/core/message.h"

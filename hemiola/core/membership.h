@@ -9,11 +9,11 @@
 // leaves.
 //
 // A node that leaves gracefully stays in `leaving` until the members have started the new
-// generation, so that it can hand over its state. It owns no rows of the model, and its workers
-// have stopped. Members and leaving nodes together are the participants (`parties` in the code). A
-// participant's position is its rank if it is a member, and the leaving nodes follow. For example,
-// if node 1 of the nodes 0 to 3 leaves, then nodes 0, 2 and 3 have the ranks 0, 1 and 2, and node 1
-// follows them at position 3.
+// generation, so that it can hand over its state. It is no longer responsible for any of the
+// model's parameters, and its workers have stopped. Members and leaving nodes together are the
+// participants (`parties` in the code). A participant's position is its rank if it is a member, and
+// the leaving nodes follow. For example, if node 1 of the nodes 0 to 3 leaves, then nodes 0, 2 and
+// 3 have the ranks 0, 1 and 2, and node 1 follows them at position 3.
 #pragma once
 
 #include <optional>
@@ -37,11 +37,12 @@ struct Membership {
   Generation generation;
   std::vector<Member> members;
   std::vector<Member> leaving;
-  // Workers have already run in an earlier generation.
+  // Whether training has begun, that is, workers have already run in an earlier generation.
   bool begun = false;
-  // Identifies the run, including its folder. The first leader sets it, and later ones keep it.
+  // Identifies the run (this execution of the job), including the folder to which it writes its
+  // checkpoints and results. The first leader sets it, and later ones keep it.
   std::string run;
-  // Only if over(): the job has done all its work and was not stopped early.
+  // Meaningful only if over(): the job has done all its work and was not stopped early.
   bool finished = false;
 
   size_t nodes() const { return members.size(); }
@@ -50,7 +51,7 @@ struct Membership {
     for (const Member& m : members) sum += m.workers;
     return sum;
   }
-  // Nothing if the node is not a member.
+  // Returns nullopt if the node is not a member.
   std::optional<uint32_t> rank_of(NodeId node) const {
     const auto position = position_of(node);
     return position && *position < members.size() ? position : std::nullopt;

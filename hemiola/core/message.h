@@ -1,9 +1,9 @@
 // The envelope of a message between nodes, and the list of all message kinds.
 //
-// All protocols of a node share one link to each peer. The upper byte of a Kind selects the state
-// machine that receives the message, and the generation in the envelope (a number that increases
-// whenever a node fails, leaves or joins) lets a node discard messages from before such a change.
-// Each protocol defines the bodies in its own messages.h.
+// All protocols of a node share one link (connection) to each peer. The upper byte of a Kind
+// selects the state machine that receives the message, and the generation in the envelope (a number
+// that increases whenever a node fails, leaves or joins) lets a node discard messages from before
+// such a change. Each protocol defines the bodies in its own messages.h.
 #pragma once
 
 #include <cstdint>
@@ -19,15 +19,16 @@ inline constexpr uint16_t kWireVersion = 25;
 // What a link adds to the body of each message (net/framing.h).
 inline constexpr size_t kFrameHeaderBytes = 44;
 
-// The state machine that a message, a timer or a call is for. It is the upper byte of a Kind.
+// The state machine that a message, a timer or a worker's request is for. It is the upper byte of a
+// Kind.
 enum class StateMachineId : uint8_t {
   link = 0,     // the handshake of a connection
-  cluster = 1,  // membership, assignment of work, and barriers
+  cluster = 1,  // the set of nodes, assignment of work, and barriers
   table = 2,    // parameter tables, whose rows are distributed over the nodes
   average = 3,  // averaging of model replicas
   files = 4,    // file transfer
   steps = 5,    // reproducible synchronous training (hemiola/exact_steps.h)
-  record = 6    // the record of the run (record/state_machine.h)
+  record = 6    // performance measurements for the job's report (record/state_machine.h)
 };
 
 // Whether a state machine keeps its timers when the set of nodes changes.
@@ -36,88 +37,96 @@ constexpr bool keeps_timers(StateMachineId id) {
 }
 
 enum class Kind : uint16_t {
-  // link: handled by the network layer, never seen by a state machine
+  // Reserved for the network layer, which opens and closes links. No state machine sees these.
   hello = 0x0001,
   refuse = 0x0002,
 
-  // cluster/messages.h
-  join = 0x0101,
-  membership = 0x0102,
-  ready = 0x0103,
-  start = 0x0104,
-  heartbeat = 0x0105,
-  failed = 0x0106,
-  finished = 0x0107,
-  end = 0x0108,
-  want_block = 0x0110,
-  give_block = 0x0111,
-  reduce_part = 0x0112,
-  reduce_sum = 0x0113,
-  blocks_done = 0x0114,
-  ask_leave = 0x0115,
+  // Between the nodes and the leader, which coordinates the job (cluster/messages.h). A block is a
+  // part of the training data that is assigned to one worker.
+  join = 0x0101,         // a node asks to join the job
+  membership = 0x0102,   // the leader's list of the job's nodes
+  ready = 0x0103,        // a node has its links and its state
+  start = 0x0104,        // all nodes are ready, so work continues
+  heartbeat = 0x0105,    // the sender is alive
+  failed = 0x0106,       // a node reports a failure that may end the job
+  finished = 0x0107,     // a worker has finished
+  end = 0x0108,          // the job is over, or a process may not join
+  want_block = 0x0110,   // a worker asks for blocks
+  give_block = 0x0111,   // the answer to want_block
+  reduce_part = 0x0112,  // a contribution to a sum over all workers
+  reduce_sum = 0x0113,   // the result of that sum
+  blocks_done = 0x0114,  // these blocks are finished
+  ask_leave = 0x0115,    // a node was asked to leave, or to end the job
 
-  // table/messages.h
-  table_frame = 0x0201,
-  acked = 0x021b,
+  // Parameter tables (table/messages.h).
+  table_frame = 0x0201,  // a bundle of requests, rows and updates
+  acked = 0x021b,        // only acknowledges messages (StreamHead below)
 
-  // average/replicas/messages.h
-  idle = 0x0301,
-  chunk_part = 0x0302,
-  chunk_mean = 0x0303,
-  average_acked = 0x0305,
-  chunk_taken = 0x0306,
-  mix = 0x0310,
-  skip = 0x0311,
-  done = 0x0312,
-  close = 0x0313,
-  subtree_used = 0x0314,
-  cycle = 0x0315,
-  ask_ended = 0x0317,
-  ended = 0x0318,
-  propose = 0x0320,
-  accept = 0x0321,
-  busy = 0x0322,
-  push = 0x0330,
-  member_ready = 0x0340,
-  begin_round = 0x0341,
-  block = 0x0342,
-  block_delta = 0x0343,
-  trade = 0x0344,
-  block_mean = 0x0345,
-  regroup = 0x0346,
-  speeds = 0x0347,
-  drained = 0x0348,
-  regrouped = 0x034a,
+  // Averaging of model replicas (average/replicas/messages.h). A round is one exchange, and a chunk
+  // is a piece of the model. Other averaging methods reuse some of the kinds below, with meanings
+  // that their own headers describe.
+  idle = 0x0301,           // a worker has run out of data in this epoch
+  chunk_part = 0x0302,     // all-reduce: one node's contribution to a chunk
+  chunk_mean = 0x0303,     // all-reduce: the mean of a chunk
+  average_acked = 0x0305,  // only acknowledges messages
+  chunk_taken = 0x0306,    // the sender has processed a chunk
+  // Averaging with the neighbours in a graph.
+  mix = 0x0310,           // the sender's values of a chunk
+  skip = 0x0311,          // the sender misses this round
+  done = 0x0312,          // the sender takes part in this round
+  close = 0x0313,         // no further worker may join this round
+  subtree_used = 0x0314,  // all edges in a subtree of the spanning tree have been used
+  cycle = 0x0315,         // all edges of that tree have been used, so the count starts again
+  ask_ended = 0x0317,     // asks whether all workers have finished the earlier rounds
+  ended = 0x0318,         // the answer to ask_ended
+  // Gossip between pairs of workers, and push-sum.
+  propose = 0x0320,  // asks a partner to average
+  accept = 0x0321,   // the partner agrees
+  busy = 0x0322,     // the partner declines
+  push = 0x0330,     // push-sum: a share of the sender's replica
+  // Averaging in groups of workers (average/groups/messages.h). Here a block is a range of the
+  // model, whose mean one member of the group computes.
+  member_ready = 0x0340,  // a member has finished a step, or has run out of data
+  begin_round = 0x0341,   // a round begins
+  block = 0x0342,         // the sender's values of a block
+  block_delta = 0x0343,   // the correction that leads to the block's mean
+  trade = 0x0344,         // the group will average with another group
+  block_mean = 0x0345,    // a group's mean of a block, for the other group
+  regroup = 0x0346,       // a new division into groups, for the groups' coordinators
+  speeds = 0x0347,        // the step time of each member
+  drained = 0x0348,       // tells a member without data that nothing is in flight
+  regrouped = 0x034a,     // the new division into groups, for the members
 
-  // transfer/calls.h
+  // File transfer: a request and its answer (transfer/calls.h).
   ask_file = 0x0401,
   give_file = 0x0402,
 
-  // steps/messages.h
-  steps_acked = 0x0501,
-  step_status = 0x0502,
-  open_step = 0x0503,
-  arrival = 0x0504,
-  proceed = 0x0505,
-  steps_failed = 0x0506,
-  assignment = 0x0510,
-  claim = 0x0511,
-  claim_answer = 0x0512,
-  micro_batches_added = 0x0513,
-  revoke_lease = 0x0514,
-  lease_returned = 0x0515,
-  begin_sum = 0x0520,
-  partial_sum = 0x0521,
-  summed_chunk = 0x0522,
-  has_result = 0x0523,
-  send_state = 0x0530,
-  state_chunk = 0x0531,
-  state_chunk_received = 0x0532,
-  state_received = 0x0533,
-  local_step_begun = 0x0540,
-  local_step_plan = 0x0541,
+  // Synchronous steps, whose micro-batches the leader assigns to the nodes (steps/messages.h). The
+  // state of a node is its model and its optimiser.
+  steps_acked = 0x0501,           // only acknowledges messages
+  step_status = 0x0502,           // how far a node has come, after the set of nodes has changed
+  open_step = 0x0503,             // the job is now working on this step
+  arrival = 0x0504,               // a node has reached a step or a collective operation
+  proceed = 0x0505,               // the node may continue after its arrival
+  steps_failed = 0x0506,          // the job cannot continue
+  assignment = 0x0510,            // micro-batches for a node to compute
+  claim = 0x0511,                 // may the node add a computed micro-batch to its sum?
+  claim_answer = 0x0512,          // the answer to claim
+  micro_batches_added = 0x0513,   // the node has added these micro-batches to its sum
+  revoke_lease = 0x0514,          // the leader asks a node to give assigned micro-batches back
+  lease_returned = 0x0515,        // the answer to revoke_lease
+  begin_sum = 0x0520,             // all micro-batches are computed, so the all-reduce begins
+  partial_sum = 0x0521,           // one node's sum of a chunk of the gradient
+  summed_chunk = 0x0522,          // the total of a chunk over all nodes
+  has_result = 0x0523,            // the node has the result of the step
+  send_state = 0x0530,            // tells a node to send its state to other nodes
+  state_chunk = 0x0531,           // a piece of that state
+  state_chunk_received = 0x0532,  // confirms a piece
+  state_received = 0x0533,        // the node has the whole state
+  local_step_begun = 0x0540,      // a node has reached a step that it takes on its own replica
+  local_step_plan = 0x0541,       // the node's micro-batches in such a step
 
-  // record/state_machine.h
+  // Collects the measurements of all nodes, and synchronises their clocks (record/state_machine.h).
   process_record = 0x0601,
   record_update = 0x0602,
   time_request = 0x0603,
@@ -136,20 +145,20 @@ struct StreamHead {
   uint32_t acked = 0;  // the last message that the sender has received from the other side
 };
 
-// The call of a worker that began a chain of events. It serves only for the record of the run,
-// which says who has waited for whom (record/message_tracer.h).
+// Identifies the request of a worker, such as a barrier or a read of rows, that began a chain of
+// messages. It is used only to measure who has waited for whom (record/message_tracer.h).
 struct Cause {
   static constexpr uint16_t kNone = UINT16_MAX;
 
   NodeId node;
   uint16_t worker = kNone;  // the lower bits of its WorkerId
-  Instant time;             // on the clock of the node that has this object
+  Instant time;             // of the request, on the clock of the node that has this object
 };
 
 // When a message was sent, and its Cause, in a form that another node can read.
 struct MessageTrace {
-  uint32_t sent_us = 0;       // the lower bits of the time that the nodes share; 0 if not known
-  uint32_t cause_age_us = 0;  // when the message was sent
+  uint32_t sent_us = 0;       // the lower bits of the nodes' synchronised time; 0 if not known
+  uint32_t cause_age_us = 0;  // the time from the Cause to the sending of the message
   uint16_t cause_node = Cause::kNone;
   uint16_t cause_worker = Cause::kNone;
 };

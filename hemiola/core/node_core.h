@@ -1,12 +1,16 @@
 // Routes events to the state machines of one node, each of which implements one protocol
-// (core/state_machine.h). Both drivers use it: net/ with real sockets, and sim/ in the simulator.
+// (core/state_machine.h). The events come from a *driver*, which also carries out their effects,
+// such as sending messages; the state machines collect these in an Outbox. There are two drivers:
+// net/ uses real sockets, and sim/ is the simulator.
 //
 // Its second purpose is to hide changes of the membership (the set of nodes in the job) from the
 // state machines that hold the model. The code calls them the state machines of *shared state*.
-// There is one each for parameter tables, for averaged replicas and for exact (synchronous) steps:
+// There is one each for parameter tables, for averaged replicas and for synchronous steps that sum
+// the gradients of all nodes:
 //
-// - They live for one generation, the time between two changes of the membership. After the notice
-//   (an event within the node) StopWorkers they get no more events, and on MembershipChanged the
+// - They live for one generation, the time between two changes of the membership. Two *notices*
+//   (events that one state machine sends to the others of its node) mark the change. After
+//   StopWorkers the state machines of shared state get no more events, and on MembershipChanged the
 //   `renew` callback replaces them.
 // - They know nodes by their position in the membership (core/membership.h), so that members are
 //   always 0 to n - 1. Network links and the state machine that manages the membership use NodeIds,
@@ -14,7 +18,8 @@
 // - They get only messages of their own generation. Older ones are dropped, and newer ones are kept
 //   until their generation begins.
 //
-// It also holds back the messages for links that are opened on demand (core/unopened_links.h).
+// Some links (connections to other nodes) are opened only when there is a message for them.
+// NodeCore holds such messages back until their link is open (core/unopened_links.h).
 //
 // A node may join while it is still loading its data. Its first state machines of shared state are
 // then created when the event Prepared reports that the data are loaded, and receive the events of
@@ -33,12 +38,14 @@
 
 namespace hemiola {
 
-// Sees every event of a node and its effects, in order to measure them.
+// Sees every event of a node and its effects, in order to measure who waits for whom.
 class EventObserver {
  public:
   virtual ~EventObserver() = default;
   virtual void before_event(const Event& event, Instant now) = 0;
-  // May set Outbox::Send::trace and Call::cause. `sends` has only the messages to other nodes.
+  // `sends` has the event's messages, but only those to other nodes, and `completions` has the
+  // workers' requests (*calls*) that it has completed. The observer may add timing data to a
+  // message (Outbox::Send::trace), and note which request has led to a completion (Call::cause).
   virtual void after_event(std::span<Outbox::Send> sends, std::span<Call* const> completions) = 0;
 };
 
@@ -82,6 +89,7 @@ class NodeCore {
   void dispatch_to_all(Event& event, Instant now, Outbox& out);
   void dispatch(StateMachineId target, Event& event, Instant now, Outbox& out);
   void dispatch_to_shared_state(StateMachine& machine, Event& event, Instant now, Outbox& out);
+  // Handles Prepared: creates the state machines of shared state, and gives them held_events_.
   void prepared(Instant now, Outbox& out);
   // Whether this state machine will be created only when Prepared arrives.
   bool awaited(StateMachineId id) const;
@@ -93,7 +101,7 @@ class NodeCore {
   bool renumbers_ = false;
   // True from StopWorkers until the next generation begins.
   bool parting_ = false;
-  bool prepared_ = true;
+  bool prepared_ = true;  // false from await_prepared() until Prepared
   // Set when a state machine of shared state has found a NaN or an infinity. These state machines
   // then get no more events and are not replaced.
   bool state_failed_ = false;

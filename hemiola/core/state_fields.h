@@ -1,5 +1,5 @@
-// Saves and restores the state that a synchronisation scheme keeps between passes over the data,
-// such as momentum.
+// Saves and restores the state, such as momentum, that a synchronisation scheme keeps from one
+// epoch to the next. A scheme is a method by which workers synchronise the model, such as DiLoCo.
 //
 // Separate functions for saving and loading tend to drift apart. A scheme therefore has one
 // function that passes each of its fields to a StateFields. One implementation copies the fields
@@ -13,17 +13,17 @@
 
 namespace hemiola {
 
-// Names must be unique within a node. An implementation that saves must read the fields before the
-// scheme continues.
+// The names of fields must be unique within a node. An implementation that saves must read the
+// fields before the scheme continues to run and changes them.
 class StateFields {
  public:
   virtual ~StateFields() = default;
 
   virtual void number(std::string_view name, uint64_t& value) = 0;
   virtual void number(std::string_view name, double& value) = 0;
-  // For a length that depends only on the settings.
+  // For an array whose length depends only on the job's settings.
   virtual void floats(std::string_view name, std::span<float> values) = 0;
-  // For any length; loading restores the saved one.
+  // For an array of any length. Loading resizes it to the length that was saved.
   virtual void floats(std::string_view name, std::vector<float>& values) = 0;
 };
 

@@ -45,7 +45,8 @@ struct Call {
   // Empty if the call has succeeded. Otherwise wait() throws an Error with this text and code.
   std::string error;
   ErrorCode error_code = ErrorCode::invalid_input;
-  // What has led to its completion, if the run is recorded.
+  // The request, possibly of another worker, that began the chain of events which completed this
+  // call. It is set only while the job measures who waits for whom, for its performance report.
   std::optional<Cause> cause;
 
   // Set by the driver when the state machine has completed the call, and reset by the next post().
@@ -58,6 +59,7 @@ struct Call {
 struct MessageArrived {
   Envelope envelope;
 };
+// A timer that the state machine `target` has set with this `tag` (Outbox::Wake) is due.
 struct TimerFired {
   StateMachineId target{};
   uint64_t tag = 0;
@@ -65,8 +67,8 @@ struct TimerFired {
 struct CallPosted {
   Call* call = nullptr;
 };
-// The link to a peer is established. `again` means that it was broken before, so messages may have
-// been lost.
+// The link (connection) to a peer is established. `again` means that it was broken before, so
+// messages may have been lost.
 struct PeerUp {
   NodeId peer;
   bool again = false;
@@ -79,7 +81,8 @@ struct PeerLost {
   // The other end closed or reset the connection, as its kernel does when the process ends. A
   // connection that timed out says nothing about the process.
   bool closed = false;
-  ErrorCode code = ErrorCode::unavailable;  // if final: other_job or invalid_input
+  // If `final`: other_job if the peer belongs to another job, and otherwise invalid_input.
+  ErrorCode code = ErrorCode::unavailable;
 };
 
 // A message waits for this peer, to which no link has been opened yet (core/unopened_links.h).
@@ -95,22 +98,24 @@ struct WorkersStopped {};
 struct Prepared {
   std::string error;
   uint64_t digest = 0;
-  uint64_t examples = 0;
+  uint64_t examples = 0;                      // in the data
   ErrorCode code = ErrorCode::invalid_input;  // of the error
-  // How many state machines keep the model, and must be ready before work starts. It is 0 unless
-  // the synchronisation scheme was chosen after loading, and then replaces
-  // ClusterOptions::state_machines. Nodes compare it too.
+  // How many state machines keep the model, and must be ready before work starts. That depends on
+  // the method by which workers synchronise the model. If the method was chosen only after loading,
+  // this replaces the configured number (ClusterOptions::state_machines), and otherwise it is 0.
+  // Nodes compare it too.
   uint32_t state_machines = 0;
 };
 // The user or the system asks this node, or the whole job, to shut down gracefully.
 struct LeaveAsked {
   bool whole_job = false;
-  // The computer stays available, so the node may stay for as long as the job needs it. Otherwise a
-  // job that cannot continue without the node writes a checkpoint and stops.
+  // True if the computer stays available, so the node may stay for as long as the job needs it. If
+  // false, a job that cannot continue without the node writes a checkpoint and stops.
   bool may_wait = false;
 };
 // The current content of the membership store, the service that records which nodes belong to the
-// job. The generation numbers the successive memberships, and 0 means that there is none yet.
+// job. A membership is a list of these nodes. Its `generation` is its sequence number, and 0 means
+// that there is no membership yet.
 struct MembershipStored {
   Membership membership;
 };
@@ -148,12 +153,13 @@ struct MembershipChanged {
 };
 // Messages can be sent to all members, because their links are established or open on demand.
 struct Connected {};
-// How many rows of failed nodes this node has restored as their new owner, by their source.
+// How many rows of failed nodes this node has restored as their new owner, by where their values
+// came from.
 struct RowsRecovered {
   uint64_t from_backups = 0;     // from the copies that other nodes keep
   uint64_t from_checkpoint = 0;  // or from an older copy; their latest updates are missing
   uint64_t initial = 0;          // no copy was left: they have their initial values again
-  uint64_t maybe_stale = 0;      // from backups, but may have moved to a failed node since
+  uint64_t maybe_stale = 0;      // from backups, but a failed node may have had newer values
 
   // Rows that lack, or may lack, updates of work that counted as done.
   uint64_t lost() const { return from_checkpoint + initial + maybe_stale; }
@@ -173,9 +179,9 @@ struct StateReady {
   // Rows are still migrating from leaving nodes. The notice is sent again when they have arrived.
   bool needs_leaving_nodes = false;
 };
-// Only on the leader (the node that coordinates the job): partitions of the tables have been copied
-// to the nodes that should own them. Owners change only at the start of a generation, so the same
-// members should begin a new one.
+// Only on the leader (the node that coordinates the job): partitions (groups of rows) of the tables
+// have been copied to the nodes that should own them. Owners change only at the start of a
+// generation, so the same members should begin a new one.
 struct RebalanceReady {};
 
 // All nodes are ready: workers may start.
@@ -185,7 +191,8 @@ struct JobStarted {};
 struct JobOver {
   bool ok = false;
   std::string reason;
-  // Only this node ends, because the others have removed it and continue.
+  // Only this node ends, because the others have removed it from the job (fenced it off) and
+  // continue.
   bool fenced = false;
   // The job is unfinished but can be resumed. It was asked to stop (if `ok`), or computers or links
   // have failed.
@@ -211,8 +218,8 @@ struct Outbox {
     NodeId to;
     Kind kind{};
     Bytes body;
-    StreamHead stream{};   // delivered as Envelope::stream
-    MessageTrace trace{};  // set by the node's EventObserver (core/node_core.h)
+    StreamHead stream{};   // sequence numbers for resending; delivered as Envelope::stream
+    MessageTrace trace{};  // timing for measurements; set by EventObserver (core/node_core.h)
   };
   // A timer, which causes TimerFired{target, tag} at the time `when`.
   struct Wake {

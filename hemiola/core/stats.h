@@ -1,6 +1,7 @@
 // A worker's statistics about its accesses to tables (matrices of parameters whose rows are spread
-// over the nodes): where the rows were, how stale they were, and which nodes it waited for. They go
-// into the run's summary, where they help to explain a slow run.
+// over the nodes): where the rows were, how stale they were, and which nodes it waited for. Each
+// row is stored by one node, its *owner*. The statistics go into the run's final results
+// (summary.json), where they help to explain a slow run.
 //
 // Each worker has its own counters, which are added up when it has finished. Counting therefore
 // costs only an increment without synchronisation, and is always on.
@@ -16,7 +17,8 @@
 
 namespace hemiola {
 
-// How old the rows were when a worker read them, in clocks (a worker's clock counts its steps).
+// How old the rows were when a worker read them. A worker's *clock* counts its training steps, and
+// the age of a row is the number of steps by which its contents lag behind the reader's clock.
 // Bucket i counts the reads of age i, and the last bucket also counts all older ones. The mean and
 // the maximum are exact nevertheless.
 class StalenessHistogram {
@@ -51,14 +53,19 @@ struct TableStats {
   uint64_t local_rows = 0;   // accesses to rows that this node owns
   uint64_t remote_rows = 0;  // accesses to rows of other nodes, cached or fetched
   uint64_t missed_rows = 0;  // rows that were not on this node when a worker needed them
-  uint64_t moved_rows = 0;   // rows that this node became the owner of
+  // How often a row has moved to this node. If a table moves whole groups of rows, each group
+  // counts once.
+  uint64_t moved_rows = 0;
   uint64_t pulled_rows = 0;  // rows requested from other nodes
   uint64_t pushed_rows = 0;  // changed rows whose change was passed on to their owner
-  uint64_t bytes_out = 0;    // of requests and updates; answers count only in the job's total
+  // The bytes of the requests and updates that were sent. The owners' answers count only in the
+  // job's total traffic.
+  uint64_t bytes_out = 0;
   StalenessHistogram staleness;
-  Duration wait_rows;                // blocked until rows arrived
-  Duration wait_clock;               // blocked until slower workers had advanced their clocks
-  std::vector<Duration> waited_for;  // by NodeId: both kinds of waiting that this node caused
+  Duration wait_rows;   // blocked until rows arrived
+  Duration wait_clock;  // blocked until slower workers had advanced their clocks
+  // By NodeId: the time of both kinds spent waiting for that node.
+  std::vector<Duration> waited_for;
 
   // Records that the worker has waited this long for `node`.
   void blame(NodeId node, Duration time) {
@@ -85,9 +92,11 @@ class StatsSum {
   StatsSum(size_t tables, size_t nodes, size_t workers)
       : tables_(tables), nodes_(nodes), workers_(workers) {}
 
+  // The number of doubles in a packed vector.
   size_t length() const;
 
-  // REQUIRES: stats has at most `tables` tables and blames only nodes below `nodes`.
+  // REQUIRES: stats has at most `tables` tables and has waiting times only for node ids below
+  // `nodes`.
   std::vector<double> pack(const WorkerStats& stats, WorkerId worker) const;
 
   // REQUIRES: sums.size() == length().

@@ -7,15 +7,17 @@
 //
 // The messages between two nodes are numbered from 1 and wrap around after 32 bits. Each message
 // also acknowledges the other direction: "when I wrote this, I had your messages up to `acked`".
-// The protocol of the parameter tables relies on that: when a node receives rows, `acked` tells it
-// which of its own updates they already include.
+// Hemiola's parameter server relies on that: when a node receives rows of parameters, `acked` tells
+// it which of its own updates they already include.
 //
-// The two numbers form the StreamHead (core/message.h). A protocol's state machine uses one of two
-// interfaces, both of which append the messages to send to an Outbox (core/state_machine.h):
+// A message's own number and `acked` form its StreamHead (core/message.h). A protocol's state
+// machine uses one of two interfaces, both of which append the messages to send to an Outbox, from
+// which the transport takes them (core/state_machine.h):
 // - With send() and accept(), the StreamHead is at the start of each body.
-// - With admit() before an event and send_all() after it, the StreamHead travels in the envelope
-//   (the header that the transport adds to a body). One body can then go to many nodes, and the
-//   code between these calls sees links that never lose or repeat a message.
+// - With admit() before the state machine handles an event (such as a message or a timer) and
+//   send_all() after it, the StreamHead travels in the envelope (the header that the transport adds
+//   to a body). One body can then go to many nodes, and the code between these calls sees links
+//   that never lose or repeat a message.
 #pragma once
 
 #include <deque>
@@ -42,22 +44,24 @@ class Streams {
   explicit Streams(uint32_t nodes, uint32_t before = 0, Kind acked = Kind::acked)
       : acked_(acked), peers_(nodes, Peer{before, before, before, before, 0, {}, 0}) {}
 
-  // `writer` must begin with an empty StreamHead. Returns the message's number.
+  // Sends the body in `writer`, which must begin with an empty StreamHead for this method to fill
+  // in. Returns the message's number.
   uint32_t send(NodeId to, Kind kind, Writer&& writer, Outbox& out);
 
-  // Returns true if this is the next message of its stream, which the caller must then handle.
-  // Returns false for a duplicate, a message after a gap, or a bare acknowledgement.
+  // Returns true if this is the next message in sequence from its sender, which the caller must
+  // then handle. Returns false for a duplicate, a message after a gap, or a bare acknowledgement.
   bool accept(const Envelope& envelope);
 
   // Call this before the state machine handles an event. If it returns false, for the same reasons
-  // as accept(), the event must be ignored. When a link is restored, it calls resend_unacked().
+  // as accept(), the event must be ignored. If the event reports a restored connection, this calls
+  // resend_unacked().
   bool admit(const Event& event, Outbox& out);
-  // Call this after the event. It numbers and keeps the messages in out.sends from index `first`
-  // on, except those to `self`.
+  // Call this after the event. It numbers and keeps the messages that the state machine has
+  // appended to out.sends, which begin at index `first`, except those to this node (`self`).
   void send_all(NodeId self, size_t first, Outbox& out);
 
-  // Sends a bare acknowledgement if anything is unacknowledged, and either `now` is set or
-  // kMessagesPerAck messages or kBytesPerAck bytes have accumulated.
+  // Sends a bare acknowledgement if we have not yet acknowledged all of the peer's messages, and
+  // either `now` is set or kMessagesPerAck messages or kBytesPerAck bytes have accumulated.
   void acknowledge(NodeId to, bool now, Outbox& out);
 
   // Our messages that the peer has not acknowledged yet, oldest first.

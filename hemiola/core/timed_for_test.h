@@ -6,7 +6,8 @@
 
 namespace hemiola::test {
 
-// True if bench/time_limits.sh runs the test.
+// Whether the test should enforce its time limits. The benchmark script bench/time_limits.sh asks
+// for that by setting the environment variable.
 inline bool timed() { return std::getenv("HEMIOLA_TIMED") != nullptr; }
 
 }  // namespace hemiola::test

@@ -26,6 +26,7 @@ namespace hemiola {
 
 static_assert(std::endian::native == std::endian::little, "the wire format is little-endian");
 
+// A type that is sent as the bytes that it has in memory.
 template <class T>
 concept Packed = std::is_trivially_copyable_v<T>;
 
@@ -133,7 +134,8 @@ class Reader {
     return count > left() / sizeof(T) ? skip(left() + 1) : skip(count * sizeof(T));
   }
 
-  // For a decoder that has read an invalid value.
+  // Marks the message as malformed, so that ok() is false. A decoder calls it when it has read an
+  // invalid value.
   void fail() {
     ok_ = false;
     at_ = bytes_.size();

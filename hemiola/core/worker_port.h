@@ -30,15 +30,18 @@ class WorkerPort {
   // The current time, which is virtual in the simulator.
   virtual Instant now() = 0;
 
-  // Reports the duration of a computation. The simulator advances virtual time; net/ does nothing.
+  // Declares that a computation takes the time `cost`. The simulator advances the worker's virtual
+  // time accordingly. On a real network this does nothing.
   virtual void spend(Duration cost) = 0;
 
   // Waits for this long, in real or in virtual time, for example between two attempts.
   virtual void sleep(Duration time) = 0;
 
-  // Reports the end of a training step or of a micro-batch, for the record of the run.
+  // Reports the end of a training step or of a micro-batch, and its number of examples. This is
+  // used only for the performance measurements from which the job's report is made.
   virtual void note_step(size_t /*examples*/) {}
 
+  // Posts the call and waits for it.
   void call(Call& call) {
     post(call);
     wait(call);

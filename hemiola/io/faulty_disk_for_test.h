@@ -1,6 +1,6 @@
-// A disk that fails or crashes at a chosen call, and that can lose power and with it all that was
-// not synced. It uses the real disk in the test's folder, but does not really sync, because that
-// takes most of the time of such tests.
+// A file system for tests that fails or crashes at a chosen call of one of its methods, and that
+// can lose power and with it all that was not synced. It uses the real disk in the test's folder,
+// but does not really sync, because syncing would take most of the time of such tests.
 #pragma once
 
 #include <cerrno>
@@ -21,14 +21,16 @@
 
 namespace hemiola::test {
 
+// What happens at the chosen call. If that call is a write, half of its bytes are written before it
+// fails.
 enum class Fault : uint8_t {
   none,
-  crash,       // stops before the call (a write: halfway); all later calls fail
-  full,        // the call fails with ENOSPC (a write: halfway); later calls succeed
+  crash,       // this call and all later ones fail with EIO
+  full,        // this call fails with ENOSPC; later calls succeed
   stays_full,  // this call and all later ones fail with ENOSPC
 };
 
-// Counts the calls that change the disk, from 0.
+// Numbers the calls that change or sync the disk, from 0. They return 0 or an errno value.
 // Thread safety: all calls from any thread.
 class FaultyDisk final : public FileStore {
  public:

@@ -52,14 +52,14 @@ inline std::string bzip2(const std::string& text) {
   return out;
 }
 
-// Runs each task in a thread of its own.
+// Calls task(0) .. task(count - 1), each in a thread of its own, and waits for them.
 inline void on_threads(size_t count, const std::function<void(size_t)>& task) {
   std::vector<std::thread> threads;
   for (size_t i = 0; i < count; ++i) threads.emplace_back([&task, i] { task(i); });
   for (std::thread& thread : threads) thread.join();
 }
 
-// The text of the Error that `doing` throws.
+// The text of the Error that the function `doing` throws, or "no error".
 template <class Doing>
 std::string error_of(Doing&& doing) {
   try {
@@ -70,8 +70,8 @@ std::string error_of(Doing&& doing) {
   return "no error";
 }
 
-// The path of a public data set in a folder shared/data above the working directory, or an empty
-// string if it is missing.
+// The path of a public data set in a folder named shared/data, which is looked for in each ancestor
+// of the working directory. Returns an empty string if the data set is missing.
 inline std::string shared_data(const std::string& name) {
   std::filesystem::path folder = std::filesystem::current_path();
   for (; folder.has_relative_path(); folder = folder.parent_path()) {

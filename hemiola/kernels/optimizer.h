@@ -2,8 +2,8 @@
 // which is a matrix of parameters that is distributed over the nodes.
 //
 // The node that owns a row applies each gradient, and a node with a cached copy applies the same
-// step to its copy. Both must get the same bits on any machine, so products are not fused into sums
-// and the order of every sum is fixed.
+// step to its copy. Both must get the same bits on any machine, so there are no fused multiply-add
+// instructions, and the order of every sum is fixed.
 #pragma once
 
 #include <cstddef>
@@ -13,11 +13,13 @@
 
 namespace hemiola {
 
-// The part of an optimizer that changes during training. It travels with each push, in which a
-// worker sends gradients to a table.
+// The part of an optimizer that changes during training. It is sent along with each *push*, the
+// operation by which a worker sends gradients to a table.
 struct OptimizerStep {
   float learning_rate = 0;
-  float step_size = 0;  // the learning rate, for Adam multiplied by the correction of its bias
+  // The learning rate, which for Adam is multiplied by the bias correction
+  // sqrt(1 - beta2^t) / (1 - beta1^t), where t is the number of the push.
+  float step_size = 0;
 };
 
 // The step for a worker's push number `push` to a table, counted from 1.

@@ -1,4 +1,6 @@
-// Tests of kernels, once for each instruction set that this machine has.
+// Helpers that run a test of numerical kernels (vectorised inner loops) once for each instruction
+// set that this machine has. Simd::baseline is what the compiler targets without extra flags, and
+// simd_here() is the widest set that both this machine and this build support.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -26,7 +28,8 @@ class SimdTest : public testing::TestWithParam<Simd> {
   INSTANTIATE_TEST_SUITE_P(Simd, Suite, testing::Values(Simd::baseline, Simd::avx2, Simd::avx512), \
                            Suite::name_of)
 
-// Returns the plain C++ version of the kernels K, and every SIMD version that this machine can run.
+// K is a struct of pointers to kernel functions, with one instance for each instruction set.
+// Returns the scalar reference version K::plain, and every SIMD version that this machine can run.
 template <class K>
 std::vector<const K*> all_kernels() {
   std::vector<const K*> all = {&K::plain};

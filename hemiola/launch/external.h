@@ -1,8 +1,9 @@
 // Joining a job that an external launcher has started, such as Slurm, mpirun, torchrun or
-// Kubernetes. Hemiola's own supervisor, which would tell each process how to join, is then absent.
+// Kubernetes. Hemiola's own launcher, which would tell each process how to join, is then absent.
 // Each process knows only its rank and the address of node 0 (find_place() in hemiola/launch.h),
-// and derives the rest of its NodePlace: where to listen, under which name the others can reach it,
-// and the secret with which nodes authenticate each other.
+// which come in a LaunchPlace. From these it derives its NodePlace, which is all that it needs to
+// join: where to listen, under which host name the others can reach it, and the secret with which
+// nodes authenticate each other.
 #pragma once
 
 #include <string>
@@ -15,25 +16,27 @@
 
 namespace hemiola {
 
-// Throws Error if `cluster.rendezvous` or `cluster.secret_file` is invalid, even if this run would
-// not use it. `launched` is true if an external launcher or the command-line flag --hosts has
-// determined the set of nodes.
+// Throws Error if the setting `cluster.rendezvous` (the address of node 0) or `cluster.secret_file`
+// (the file that holds the secret) is invalid, even if this run would not use it. `launched` is
+// true if an external launcher or the command-line flag --hosts has determined the set of nodes.
 void check_connection_options(const EngineConfig& config, bool launched);
 
-// The words of the variable HEMIOLA_SETTINGS, each of the form key=value. External launchers pass
-// on nothing but the environment, so this is how a batch script configures a user program without
-// changing it. Throws Error.
+// Returns the settings in the environment variable HEMIOLA_SETTINGS, which have the form key=value
+// and are separated by spaces. External launchers pass on nothing but the environment, so this is
+// how a batch script configures a user's training program without changing that program. Throws
+// Error.
 std::vector<NamedSetting> settings_in(const Environment& environment);
 
 // Builds this process's NodePlace from what the launcher has told it. The secret is read from
-// `cluster.secret_file`. Without that setting, all nodes must be on one machine, where they use the
-// secret of their user (secret.h). Throws Error.
+// `cluster.secret_file`. Without that setting, all nodes must be on one machine, where they share a
+// secret in a file that only their Unix user can read (secret.h). Warnings go to `events`. Throws
+// Error.
 NodePlace external_place(const LaunchPlace& launched, const EngineConfig& config,
                          EventStream& events);
 
 // Without an external store such as etcd, node 0 holds the membership (the list of the job's
-// nodes), and the job ends with it. If the job would survive the loss of other nodes, this logs a
-// warning that says what to set.
+// nodes), and the job ends if node 0 is lost. If the job would survive the loss of other nodes,
+// this logs a warning that says what to set.
 void warn_if_job_depends_on_node_0(const EngineConfig& config, EventStream& events);
 
 }  // namespace hemiola

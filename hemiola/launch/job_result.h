@@ -1,9 +1,9 @@
-// The end of a supervised job: its exit code, and the explanation for the user.
+// Determines the exit code of a training job and explains its failure to the user. This is done by
+// the *supervisor*, the process that starts the processes of the job's nodes and waits for them.
 //
 // When a job fails, most of its processes end with an error, but usually one of them is the cause
-// and the others only follow. The supervisor, which has started them, fills in a JobResult while
-// the job runs. Once all processes have ended, conclude() finds the cause and reports each distinct
-// reason once.
+// and the others only follow. The supervisor fills in a JobResult while the job runs. Once all
+// processes have ended, conclude() finds the cause and reports each distinct reason once.
 #pragma once
 
 #include <string>
@@ -14,23 +14,23 @@
 namespace hemiola {
 
 struct JobResult {
-  bool user_program = false;  // the nodes run a user's own program, not a built-in model
+  bool user_program = false;  // the nodes run a user's own program, not one of Hemiola's
   uint32_t nodes = 1;         // at the start of the job
   NodeProcess::Clock::time_point start_time = NodeProcess::Clock::now();
 
   bool done = false;           // some node has reported that the job has ended gracefully
-  bool stopped_early = false;  // it did so on request, before all work was done
+  bool stopped_early = false;  // the job ended on request, before all work was done
   bool any_left = false;       // some node has left while the job continued
   int interrupt_signal = 0;    // the signal that the supervisor has received; 0: none
   const NodeProcess* first_failed = nullptr;  // the first process whose failure ended the job
 };
 
-// True if the process was killed or was removed from the job, or has lost its peers. The job itself
-// may be sound then, so that another attempt can succeed.
+// True if the process was killed or was removed from the job, or has lost contact with the other
+// nodes. The job's program and settings may then be correct, so that another attempt can succeed.
 bool failed_transiently(const NodeProcess& process);
 
-// Returns the job's exit code (core/exit_status.h). If it has failed, `on_failure` gets a RunFailed
-// event for each distinct reason.
+// Returns the job's exit code (core/exit_status.h). If the job has failed, `on_failure` gets a
+// RunFailed event for each distinct reason.
 // REQUIRES: all processes have ended.
 int conclude(const JobResult& result, const NodeProcesses& processes,
              const EventListener& on_failure);

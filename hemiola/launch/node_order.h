@@ -1,13 +1,13 @@
 // A node's *order* is the first message that a node's process gets from the supervisor
-// (supervisor.h), which has started it. It holds the job's settings and tells the node how to join
-// (node_place.h). It is sent over the node's control connection, a socket to the supervisor, and
-// not passed in arguments or environment variables, because it contains the secret that
-// authenticates the job's nodes.
+// (supervisor.h), the process that starts the nodes of a job and watches them. It holds the job's
+// settings and tells the node how to join (node_place.h). It is sent over the node's control
+// connection, a socket to the supervisor, and not passed in arguments or environment variables,
+// because it contains the secret that authenticates the job's nodes.
 //
 // On the connection an order is its size in four bytes, followed by encode(order). After it the
 // supervisor sends only single bytes, which ask the node to leave or to end the job
-// (net/leave_requests.h). The messages in the other direction are in node_outcome.h. Over ssh, the
-// frames of remote_link.h follow instead.
+// (net/leave_requests.h). The messages in the other direction are in node_outcome.h. If the node
+// was started over ssh, the order is instead followed by the messages that remote_link.h defines.
 #pragma once
 
 #include <cstdint>
@@ -27,10 +27,10 @@ inline constexpr const char* kControlFdVariable = "HEMIOLA_CONTROL_FD";
 
 struct NodeOrder {
   std::vector<EngineConfig::Named> settings;  // as the user wrote them, without defaults
-  Flags flags;
-  NodePlace place;
-  std::string name;    // of the job
-  uint32_t nodes = 1;  // at the start of the job
+  Flags flags;                                // which run this is, what to print, faults to inject
+  NodePlace place;                            // the node's number, addresses and secret
+  std::string name;                           // of the job
+  uint32_t nodes = 1;                         // at the start of the job
 
   // These two are for whoever starts the process, which on another host is a wrapper process that
   // ssh runs there (remote_link.h).

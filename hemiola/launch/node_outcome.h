@@ -1,16 +1,18 @@
 // What a node tells its supervisor, which is the process that has started it.
 //
-// The supervisor must know whether a process has finished the job, has left it, was removed from it
-// or has failed. An exit code cannot say this, because the user's training program has exit codes
-// of its own and may keep running long after the job. So a node reports on its control connection,
-// a socket to the supervisor:
+// The supervisor must know whether a process has finished the job, has left it gracefully while the
+// other nodes continue, was removed from it by them, or has failed. An exit code cannot say this,
+// because the user's training program has exit codes of its own and may keep running long after the
+// job. So a node reports on its control connection, a socket to the supervisor:
 //
 //   'j'                            it joins the job, and must later report an outcome
 //   'f'                            it has seen the end of the job and is writing its results
-//   'r' status code size reason    its outcome: one byte each, four bytes, and `size` bytes of text
+//   'r' status code size reason    its outcome (NodeOutcome); `status` and `code` take one byte
+//                                  each, `size` four bytes, and `reason` `size` bytes of text
 //
-// Over ssh there is no connection in this direction. There a wrapper process on the node's host
-// (remote_link.h) receives the outcome and passes it on as an exit code from a reserved range.
+// A node that was started over ssh has no connection back to the supervisor. A wrapper process on
+// the node's host (remote_link.h) then receives the outcome and passes it on as an exit code from a
+// reserved range.
 #pragma once
 
 #include <exception>
@@ -26,12 +28,15 @@ namespace hemiola {
 inline constexpr char kJoinedMessage = 'j';
 
 struct NodeOutcome {
-  int status = kFailedStatus;              // as exit_status_for_launcher() in core/exit_status.h
+  // Says which of the above has happened, or that the job was stopped early or may be retried. The
+  // values are those of exit_status_for_launcher() in core/exit_status.h.
+  int status = kFailedStatus;
   ErrorCode code = ErrorCode::job_failed;  // the specific cause, if one is known
   std::string reason;                      // of a failure; it is printed, but never interpreted
 };
 
-// The outcome of a node for which the job has ended, or which has thrown `error`.
+// The outcome of a node for which the job has ended in the way that `over` describes, or which has
+// thrown `error`.
 NodeOutcome node_outcome(const JobOver& over);
 NodeOutcome node_outcome(const std::exception& error);
 
@@ -61,8 +66,8 @@ inline constexpr int kFirstWrapperCode = 240;
 // wrapper uses it for a command that was killed.
 inline constexpr int kLostOverSsh = 255;
 
-// These conversions keep the status. They drop the reason, and every ErrorCode except job_over (the
-// node came after the job had finished).
+// These convert an outcome to the wrapper's exit code and back, and keep the status. They drop the
+// reason, and every ErrorCode except job_over (the node tried to join after the job had finished).
 int wrapper_code_of(const NodeOutcome& outcome);
 std::optional<NodeOutcome> outcome_of_wrapper_code(int code);
 

@@ -1,7 +1,7 @@
 // What a process must know to become a node of a job: its number, where it listens, how it finds
-// the other nodes, and the secret that admits it. Hemiola's own launcher, the supervisor, computes
-// this for the processes that it starts (places.h). Under an external launcher such as Slurm, each
-// process derives it (external.h).
+// the other nodes, and the secret with which it proves that it belongs to the job. Hemiola's own
+// launcher, the supervisor, computes this for the processes that it starts (places.h). Under an
+// external launcher such as Slurm, each process derives it (external.h).
 //
 // The *membership* is the list of the job's current nodes, and the membership store is the service
 // that holds it.
@@ -20,7 +20,7 @@ struct NodePlace {
   NodeId self;
   std::string listen;        // "unix:/path" or "tcp:host:port"; empty: it is the only node
   std::string host;          // the name under which others reach it; empty: as in `listen`
-  std::string rendezvous;    // where node 0 listens
+  std::string rendezvous;    // the address of node 0, through which the nodes find each other
   std::string secret;        // known only to the nodes of this job
   std::string store_socket;  // socket of the supervisor's membership store; empty: there is none
   bool comes_later = false;  // it joins a job that has already begun
@@ -31,7 +31,8 @@ struct NodePlace {
 // that is generated once per process.
 uint64_t instance_of(const NodePlace& place);
 
-// Where etcd or the shared folder stores the membership of this node's job.
+// Returns where the membership of this node's job is kept if the membership store is external,
+// which means that it is etcd or a folder on a file system that all nodes share.
 net::ExternalStorePlace external_store_place(const EngineConfig& config, const NodePlace& place);
 
 }  // namespace hemiola

@@ -1,18 +1,21 @@
 // One process of a node, as seen by the supervisor (supervisor.h), which starts and restarts the
 // nodes. It is a child on this machine, or an ssh client that stands for a process on another one.
+// On that other host, a *wrapper* process starts the node and relays its messages.
 //
 // The class starts the process, sends it its order (the job's settings, node_order.h) and later
-// requests, and combines what it has reported (node_outcome.h) with its exit status into one answer
-// to "how has this node ended?":
+// requests, and reads its reports. The last report is its *outcome*, such as that it has finished
+// the job, left it or failed (node_outcome.h). The class combines this with the exit status into
+// one answer to "how has this node ended?":
 //  - If it has reported an outcome, that counts, whatever its exit code is. The exception is a
 //    non-zero exit after a success, which counts as a failure.
-//  - Otherwise a user program has succeeded if it exits with 0 and has never joined the job. It was
-//    killed if SIGKILL or SIGTERM has ended it, and in all other cases it has failed.
-//  - A built-in node (`hemiola node`) counts as killed whenever a signal has ended it.
+//  - Otherwise a *user program* (a user's own training code) has succeeded if it exits with 0 and
+//    has never joined the job. It was killed if SIGKILL or SIGTERM has ended it, and in all other
+//    cases it has failed.
+//  - A built-in node (the command `hemiola node`, which trains one of Hemiola's own models) counts
+//    as killed whenever a signal has ended it.
 //
-// A user program (a user's own training code) runs in a process group of its own, so that signals
-// reach the children of a script and these end with it. A built-in node stays in the supervisor's
-// group, where Ctrl-Z reaches it.
+// A user program runs in a process group of its own, so that signals reach the children of a script
+// and these end with it. A built-in node stays in the supervisor's group, where Ctrl-Z reaches it.
 #pragma once
 
 #include <sys/types.h>
@@ -44,7 +47,8 @@ struct NodeCommand {
 class NodeProcess {
  public:
   using Clock = std::chrono::steady_clock;
-  // What the supervisor can ask of a node. Each is sent as one byte (net/leave_requests.h).
+  // What the supervisor can ask of a node: to leave the job gracefully while the others continue,
+  // or to stop the whole job. Each is sent as one byte (net/leave_requests.h).
   enum class Request : char { leave = 'l', end_job = 'e' };
 
   // Starts the process, which is killed if this one ends. Throws Error.
@@ -61,7 +65,8 @@ class NodeProcess {
   Clock::time_point start_time() const { return start_time_; }
   Clock::time_point end_time() const { return end_time_; }
   bool running() const { return running_; }
-  // By SIGSTOP or a similar signal. A process whose host has fallen silent counts as stopped too.
+  // Whether it is suspended by SIGSTOP or a similar signal. A process whose host has fallen silent
+  // counts as stopped too.
   bool stopped() const;
 
   // Descriptors to poll, or -1: readable when the process has ended, and when it reports something.
@@ -74,7 +79,7 @@ class NodeProcess {
 
   // As of the last read_reports(). joined() means that the node has joined the job. Over ssh only
   // the outcome is known, and only after the end. finishing() means that the node has seen the end
-  // of the job.
+  // of the job and is writing its results.
   bool joined() const { return !user_program_ || reports_.joined(); }
   bool finishing() const { return reports_.finishing(); }
   const std::optional<NodeOutcome>& outcome() const { return reports_.outcome(); }
@@ -85,16 +90,17 @@ class NodeProcess {
   // Asks the node to end the job. A user program that is not in the job does not read requests, so
   // it is also sent `signal`.
   void interrupt(int signal);
-  // True if interrupt() has sent a signal, or if the wrapper process that runs the node on a remote
-  // host may have.
+  // True if interrupt() has sent a signal, or if the wrapper on a remote host may have sent one.
   bool got_signal() const { return got_signal_; }
   // Kills the process and waits for it.
   void kill();
 
   // These do nothing unless the process runs on another host (remote_link.h). The first three
-  // return what read_reports() has collected: the node's standard output, its events, and its
-  // proposals to change the membership (the list of the job's nodes). Reading pauses while much
-  // output has not been taken.
+  // return what read_reports() has collected: the node's standard output, its events (lines of JSON
+  // that report progress), and its proposals to change the membership (the list of the job's
+  // nodes). Reading pauses while much output has not been taken. The supervisor stores the
+  // membership, and send_membership() passes it to the node. keep_link_alive() sends heartbeats to
+  // the wrapper.
   std::string take_output() { return std::exchange(output_, {}); }
   std::string take_events() { return std::exchange(events_, {}); }
   std::vector<Outbox::Proposal> take_proposals() { return std::exchange(proposals_, {}); }
@@ -112,7 +118,8 @@ class NodeProcess {
   int exit_code() const;  // as a shell shows it: 128 plus the number for a signal
   // How the node has ended, as one of the exit codes in core/exit_status.h; -1 if it was killed.
   int status() const;
-  // The cause that it has reported. Over ssh this is more exact than the code in outcome().
+  // The cause that it has reported. Over ssh this is more exact than the code in outcome(), which
+  // is then derived from an exit code.
   ErrorCode error_code() const;
   bool ended_as(int wanted) const { return status() == wanted; }
   bool ended_gracefully() const;  // the job is done or was stopped, or this node has left
@@ -158,7 +165,8 @@ class NodeProcess {
 // All processes that a supervisor has started, in that order, including those that have ended.
 using NodeProcesses = std::vector<std::unique_ptr<NodeProcess>>;
 
-// Sends all bytes on a control connection, unless its other end is closed.
+// Sends all bytes on a control connection (the socket between the supervisor and a node), unless
+// its other end is closed.
 void send_on_control(int fd, const void* data, size_t size);
 
 // Blocks SIGINT, SIGTERM, SIGHUP and SIGUSR1 and returns a signalfd for them, so that a process

@@ -3,10 +3,10 @@
 //
 // On one machine the nodes use Unix sockets in a private folder, and a helper process stores the
 // membership, which is the list of the job's nodes. On several hosts they use TCP, and the
-// supervisor itself holds the membership (remote_link.h). In both cases a job may name etcd or a
-// shared folder instead. LaunchPlaces hides this difference from the supervisor: it writes the
-// *order* for each new process, which tells it how to join (node_order.h), and it reads the
-// membership wherever that is stored.
+// supervisor itself holds the membership (remote_link.h). In both cases a job's settings may
+// instead have the membership stored in etcd or in a folder on a shared file system. LaunchPlaces
+// hides this difference from the supervisor: it writes the *order* for each new process, which
+// tells it how to join (node_order.h), and it reads the membership wherever that is stored.
 #pragma once
 
 #include <cstdint>
@@ -24,27 +24,34 @@ namespace hemiola {
 
 class LaunchPlaces {
  public:
-  // `config` and `options` must outlive this object. Throws Error if a host is unknown.
+  // `config` has the job's settings, `flags` says which run this is and what to print, and
+  // `options` has the hosts and the command to start. `config` and `options` must outlive this
+  // object. Throws Error if a host is unknown.
   LaunchPlaces(const EngineConfig& config, const Flags& flags, const LaunchOptions& options);
 
   // A private folder for sockets.
   const std::string& folder() const { return folder_.path(); }
-  // Where the helper process serves the membership; empty if the job does not use one.
+  // The socket on which the helper process serves the membership; empty if there is no such
+  // process.
   std::string store_socket() const { return held_membership_ ? "" : common_.place.store_socket; }
   // The membership, if the supervisor itself holds it.
   std::optional<Membership>& held_membership() { return held_membership_; }
+  // Whether the nodes run a user's own program rather than one of Hemiola's built-in models.
   bool user_program() const { return common_.user_program; }
 
   // The membership that is currently stored. Its generation (version number) is 0 if the nodes have
-  // not met yet. Returns nothing if the job has no store or if that does not answer.
+  // not met yet. Returns nothing if the job stores no membership, or if the service that stores it
+  // does not answer.
   std::optional<Membership> stored_membership() const;
-  // Also true if the membership is unknown.
+  // Whether the nodes have met and stored a first membership. Also true if the membership is
+  // unknown.
   bool job_has_begun() const;
 
+  // The command that starts a process of this node, and the host on which it runs.
   NodeCommand command_for(uint32_t node) const;
-  // The order for a new process of this node, which has had `restarts` processes before. `later` is
-  // set if it joins a job that has already begun. Each process gets a new address, because its
-  // predecessor may still be using the old one.
+  // The order for a new process of this node, which has been restarted `restarts` times. `later` is
+  // set if the process joins a job that has already begun. Each process gets a new address, because
+  // its predecessor may still be using the old one.
   NodeOrder order_for(uint32_t node, bool later, uint32_t restarts);
 
  private:
@@ -60,7 +67,7 @@ class LaunchPlaces {
   std::vector<std::string> command_;
   bool hosts_are_local_ = true;
   std::optional<Membership> held_membership_;
-  NodeOrder common_;                             // the part that is the same for all nodes
+  NodeOrder common_;                             // the fields of an order that all nodes share
   std::map<uint32_t, uint32_t> addresses_used_;  // by node: how many addresses it has had
 };
 

@@ -1,10 +1,10 @@
-// Brings the events of a node on another host into the file of `--events`, which is on the machine
-// of the supervisor, the process that has started the nodes. An event is a line of JSON that
-// reports the progress of a run.
+// Brings the events of a node on another host into the log file that the user has named with the
+// option `--events`. That file is on the machine of the supervisor, the process that has started
+// the nodes. An event is a line of JSON that reports the progress of training.
 //
-// The node writes its events as it always does, but into a FIFO. Its wrapper, the process that runs
-// it on that host (remote_link.h), reads them and sends them to the supervisor, which appends them
-// to the file:
+// The node writes its events into a FIFO (a named pipe) instead of that file. Its wrapper, the
+// process that runs it on that host (remote_link.h), reads them and sends them to the supervisor,
+// which appends them to the file:
 //
 //   node -- EventFifo -- wrapper -- ssh -- supervisor -- RelayedEventFile
 //
@@ -19,6 +19,7 @@
 
 namespace hemiola {
 
+// The wrapper's end of the FIFO.
 class EventFifo {
  public:
   // Creates the FIFO. Throws Error.

@@ -4,17 +4,18 @@
 //
 // The supervisor holds the membership (the list of nodes) of a job on several hosts, so that the
 // job survives the loss of any node. The hosts may not be able to connect to the supervisor's
-// machine, which can be a laptop behind a firewall. Their proposals to change the membership
-// therefore travel over the ssh connection that has started them, which is also authenticated and
-// encrypted already:
+// machine, which can be a laptop behind a firewall. The nodes' proposals to change the membership,
+// as after a failure, therefore travel over the ssh connection that has started them, which is also
+// authenticated and encrypted already:
 //
 //   supervisor -- ssh -- wrapper -- Unix socket -- node
 //
 // ssh offers one stream in each direction. After the message with the job's settings
 // (node_order.h), both carry frames: a byte for the kind, the payload's size in four bytes, and the
-// payload. Two kinds carry the node's standard output and its events. A login script may print text
-// before the wrapper starts, so the wrapper begins with a greeting, and whatever precedes that
-// counts as output.
+// payload. Two kinds carry the node's standard output and its *events*, which are lines of JSON
+// that report the progress of the run. A login script may print text before the wrapper starts, so
+// the wrapper begins with a fixed text, the *greeting*, and whatever precedes that counts as
+// output.
 //
 // Both ends send heartbeats, because ssh may take many minutes to notice that a machine is gone.
 // Neither end ever blocks on the other.
@@ -57,14 +58,16 @@ class WriteQueue {
 
 struct LinkFrame {
   enum class Kind : char {
-    heartbeat = 'h',   // both ways; the wrapper's has a payload while the node is suspended
+    // In both directions. The wrapper's heartbeat has a payload only while the node's process is
+    // suspended, as by SIGSTOP.
+    heartbeat = 'h',
     request = 'r',     // to the wrapper: asks the node to leave, or to end the job
-    membership = 'm',  // to the wrapper: the current one, which also answers a proposal
-    proposal = 'p',    // to the supervisor
+    membership = 'm',  // to the wrapper: the current membership; also answers a proposal
+    proposal = 'p',    // to the supervisor: the membership that the node proposes
     output = 'o',      // to the supervisor: what the node has written to its standard output
     // To the supervisor: the node's log of events, in whole lines (remote_events.h).
     events = 'e',
-    error_code = 'c',  // to the supervisor: one byte, the ErrorCode of the node's outcome
+    error_code = 'c',  // to the supervisor: one byte, the ErrorCode with which the node ended
   };
   Kind kind{};
   std::string payload;
@@ -85,10 +88,12 @@ class RemoteLink {
   static constexpr auto kHeartbeatInterval = std::chrono::milliseconds(500);
   static constexpr auto kSilenceLimit = std::chrono::seconds(10);
 
+  // `input` and `output` are the file descriptors from which this end reads and to which it writes.
   RemoteLink(End end, int input, int output);
 
   void send(const LinkFrame& frame);
-  // Sends what waits, and a heartbeat if one is due. Call it once per kHeartbeatInterval or more.
+  // Sends queued bytes, and a heartbeat with this payload if one is due. Call it at least once per
+  // kHeartbeatInterval.
   void keep_alive(std::string_view heartbeat = {});
   WriteQueue& outgoing() { return outgoing_; }
 

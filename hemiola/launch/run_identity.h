@@ -14,12 +14,15 @@
 
 namespace hemiola {
 
-// Serialises the fields of `flags` that identify the run. The result is binary.
+// Serialises the fields of `flags` (a node's launch options) that identify the run: its folder, its
+// random id, where it resumes, and the reason if it cannot begin. Despite the name, the result is
+// binary.
 std::string run_text(const Flags& flags);
 // The inverse of run_text(). Returns false if the text is malformed.
 bool read_run(const std::string& text, Flags& flags);
 
-// Where this run's checkpoints are: in the run's folder, or under `checkpoint.dir` if that is set.
+// Where this run's checkpoints are: in the run's folder, or under the folder that the setting
+// `checkpoint.dir` names, if it is set.
 std::string checkpoint_folder(const EngineConfig& config, const Flags& flags);
 
 }  // namespace hemiola

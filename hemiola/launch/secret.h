@@ -1,5 +1,5 @@
-// The secret of a job. A node must prove in the handshake that it knows the secret, so that no
-// other user or machine can join the job.
+// The secret of a job. When a node connects to another, it must prove that it knows the secret, so
+// that no other user or machine can join the job.
 //
 // Hemiola's own launcher, the supervisor, generates a new secret for each job and sends it to its
 // nodes. Under an external launcher such as Slurm, the nodes must find the same secret by
@@ -14,7 +14,8 @@ namespace hemiola {
 // 32 random bytes.
 std::string random_secret();
 
-// The content of a `cluster.secret_file`, which only its owner may read. Throws Error.
+// Reads the secret from `file`, which the user has named in the setting `cluster.secret_file`. Only
+// its owner may have access to that file. Throws Error.
 std::string secret_in(const std::string& file);
 
 // The secret of the user who runs this process, for jobs on one machine. The first caller writes it
@@ -22,7 +23,7 @@ std::string secret_in(const std::string& file);
 // in any order and may be restarted. Creates the folder, and refuses one that other users can
 // access. Throws Error.
 std::string secret_of_user(const std::string& folder);
-// Uses a folder in /tmp, because $XDG_RUNTIME_DIR depends on how a process was started.
+// The same with a folder in /tmp, because $XDG_RUNTIME_DIR depends on how a process was started.
 std::string secret_of_user();
 
 }  // namespace hemiola

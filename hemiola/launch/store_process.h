@@ -11,7 +11,8 @@ namespace hemiola {
 
 class StoreProcess {
  public:
-  // Starts `program` as the store that listens at `socket`. Throws Error.
+  // Starts the executable `program` as the helper process, which listens on the Unix socket
+  // `socket`. Throws Error.
   StoreProcess(std::string program, std::string socket);
   ~StoreProcess();  // kills the process
   StoreProcess(const StoreProcess&) = delete;

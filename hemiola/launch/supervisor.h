@@ -1,27 +1,29 @@
-// The process supervisor, which `hemiola train` and `hemiola run` both use.
+// The process supervisor, which both `hemiola train` (for built-in models) and `hemiola run` (for
+// the user's own training program) use.
 //
 // The nodes of a job handle a lost node among themselves, but somebody has to start a replacement,
-// restart the job if all nodes are lost, and make sure that no process outlives it. The supervisor
-// does that. It takes no part in training. It starts one process per node (node_process.h), sends
-// each a message with the job's settings and how to join it (node_order.h), and then waits in
-// a single-threaded loop for reports, exits, signals and the user's requests to add or remove nodes
-// (control_socket.h). It also stores the *membership*, which is the list of the job's nodes, so
-// that the job survives the loss of any node (places.h).
+// restart the job if all nodes are lost, and make sure that no process outlives the job. The
+// supervisor does that. It takes no part in training. It starts one process per node
+// (node_process.h), sends each a message with the job's settings and how to join it (node_order.h),
+// and then waits in a single-threaded loop for the nodes' status reports, their exits, signals and
+// the user's requests to add or remove nodes (control_socket.h). It also stores the *membership*,
+// which is the list of the job's nodes, so that the job survives the loss of any node (places.h).
 //
 // When a process ends, the supervisor acts on how it has ended:
 //
-//   - The job is done or stopped: it waits for the others, and kills those that are not members.
+//   - The job has finished or was stopped early: the supervisor waits for the other processes, and
+//     kills those that are not in the membership.
 //   - The node has left on request: it does nothing.
 //   - The process was killed, or the other nodes have removed it from the membership: it starts a
 //     replacement, unless several processes of this node in a row have failed soon after starting.
 //   - The process was started to join the running job and has failed, or one of its workers has
 //     thrown an exception that concerns only this node: it lets the job continue without the node.
 //   - The process was the last member: it restarts all nodes from the newest checkpoint.
-//   - Any other failure: it gives the others a moment to report, and then kills them.
+//   - Any other failure: it gives the others a moment to report their errors, and then kills them.
 //
 // The first SIGINT, SIGTERM, SIGHUP or SIGUSR1 asks the nodes to shut down gracefully; a second one
-// kills them. Every decision is based on typed outcomes, exit statuses and the stored membership,
-// and none on the text of a message.
+// kills them. Every decision is based on structured reports of how a node has ended, exit statuses
+// and the stored membership, and none on the text of a message.
 #pragma once
 
 #include <functional>
@@ -32,15 +34,17 @@
 
 namespace hemiola {
 
-// Finds the newest usable checkpoint of the run; the supervisor calls it before it restarts all
-// nodes. If there is none, it may either return an empty result or throw Error. In both cases the
-// job restarts from the same state as at its previous start.
+// Finds the newest usable checkpoint of the run (this execution of the job), and returns the flags
+// that make a node resume from it. The supervisor calls it before it restarts all nodes. If there
+// is none, it may either return an empty result or throw Error. In both cases the job restarts from
+// the same state as at its previous start.
 using FindCheckpoint = std::function<ResumeFlags()>;
 
 // Runs the job with config.cluster.nodes processes and returns its exit code, after printing the
-// reasons for a failure. `flags` say which run this is, how much to print and which faults to
-// inject. It leaves no process, socket or temporary folder behind, and the four signals above stay
-// blocked. Throws Error. REQUIRES: this process has no other thread.
+// reasons for a failure. `flags` are the command-line options, which say where the run's results
+// go, how much to print and which faults to inject for testing. The function leaves no process,
+// socket or temporary folder behind, and the four signals above stay blocked. Throws Error.
+// REQUIRES: this process has no other thread.
 int supervise(const EngineConfig& config, const Flags& flags, const LaunchOptions& options,
               const FindCheckpoint& newest);
 

@@ -1,16 +1,18 @@
 // A node's end of the control connection to the supervisor, the process that has started the node
 // and watches it.
 //
-// The supervisor passes the connection's file descriptor in HEMIOLA_CONTROL_FD, so the node may be
-// the command itself or a process that a shell script has started. Typical use:
+// The supervisor passes the connection's file descriptor in the environment variable
+// HEMIOLA_CONTROL_FD, so the node may be the process that the supervisor has started or, if that is
+// a shell script, a process that the script starts. In typical use, net::LeaveRequests listens on
+// the connection while the node runs:
 //
 //   if (SupervisorLink* link = SupervisorLink::of_this_process()) {
 //     net::LeaveRequests requests(net::LeaveRequests::From::launcher, link->fd());
 //     link->report(run_the_node(link->order(), requests));
 //   }
 //
-// A launched process takes part in one job: there is one order (the message with the job's
-// settings), and only one report counts.
+// A launched process takes part in one job. It receives one *order*, the supervisor's message with
+// the job's settings, and only one call of report() counts.
 #pragma once
 
 #include <exception>
@@ -28,8 +30,9 @@ class SupervisorLink {
   // on a second call, because a process takes part in only one job.
   //
   // The call tells the supervisor that this process joins the job. From then until report(), the
-  // supervisor sends requests on fd() instead of passing signals on, and it treats an exit as a
-  // failure, even with code 0. launcher_settings() in hemiola/launch.h has no such effect.
+  // supervisor sends requests on fd() instead of forwarding signals such as SIGINT to the process,
+  // and it treats an exit as a failure, even with code 0. To read the settings without this effect,
+  // use launcher_settings() in hemiola/launch.h.
   static SupervisorLink* of_this_process();
 
   SupervisorLink(int fd, NodeOrder order) : fd_(fd), order_(std::move(order)) {}
@@ -39,7 +42,7 @@ class SupervisorLink {
   // stays open until the process ends.
   int fd() const { return fd_; }
 
-  // Reports how the job has ended for this node. Call it when the run's outputs, such as the model,
+  // Reports how the job has ended for this node. Call it when the job's outputs, such as the model,
   // are on disk, because the supervisor takes a success to mean that they are. The supervisor
   // prints the reason of a failure.
   void report(const JobOver& over);

@@ -10,13 +10,13 @@ namespace hemiola {
 
 double process_cpu_seconds();  // of all threads, in the kernel too
 double thread_cpu_seconds();   // of the calling thread
-double resident_bytes();
-uint32_t usable_cores();
+double resident_bytes();       // the physical memory that this process occupies
+uint32_t usable_cores();       // those in its CPU affinity mask; 0 if that is unknown
 std::string host_name();
 double unix_time();  // in seconds
 
-// Kills this process with SIGKILL after some time, unless it is destroyed first. It injects a
-// fault.
+// Kills this process with SIGKILL after `seconds`, unless the timer is destroyed first. It is used
+// to test fault tolerance.
 class KillTimer {
  public:
   // Throws Error if the system has no timer to spare.

@@ -1,5 +1,6 @@
-// `hemiola run` starts a user's own program once per node. These functions examine that program's
-// command line for the supervisor, which is the process that starts the nodes.
+// The command `hemiola run` starts a user's own training program once for each node (process) of a
+// distributed job. These functions examine that program's command line for the supervisor, which is
+// the process that starts the nodes.
 #pragma once
 
 #include <string>
@@ -15,9 +16,10 @@ std::string job_name_of(const std::vector<std::string>& command);
 bool runs_python(const std::vector<std::string>& command);
 
 // PyTorch and NumPy start one thread per core unless this variable says otherwise, and the rounding
-// of their results depends on the number of threads. The supervisor therefore gives it the same
-// value in all Python processes: the value in the supervisor's environment, or else 1. Dividing the
-// cores among the nodes would make the results depend on the number of nodes and on the machines.
+// of their results depends on the number of threads. The supervisor therefore gives the environment
+// variable the same value in all Python processes: the value in the supervisor's environment, or
+// else 1. Dividing the cores among the nodes would make the results depend on the number of nodes
+// and on the machines.
 inline constexpr const char* kThreadCountVariable = "OMP_NUM_THREADS";
 
 }  // namespace hemiola

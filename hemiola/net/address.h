@@ -38,8 +38,8 @@ struct SocketAddress {
 // Throws Error for a path that is too long.
 SocketAddress unix_address(const std::string& path);
 
-// All addresses of a name, at least one. Resolving a host name may need DNS and can block; numeric
-// addresses and Unix paths never block. Throws Error.
+// Returns all socket addresses that `address` stands for, which are at least one. Resolving a host
+// name may need DNS and can block; numeric addresses and Unix paths never block. Throws Error.
 std::vector<SocketAddress> resolve(const Address& address);
 
 }  // namespace hemiola::net

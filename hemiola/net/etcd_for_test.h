@@ -17,6 +17,7 @@
 
 namespace hemiola::net {
 
+// Whether etcd is installed.
 inline bool etcd_is_here() { return ::access("/usr/bin/etcd", X_OK) == 0; }
 
 class EtcdForTest {

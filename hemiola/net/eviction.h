@@ -5,9 +5,11 @@
 //
 //  1. The oldest, if it has had more time than a handshake normally takes. Connections that are
 //     merely held open therefore give way, from however many hosts they come.
-//  2. Otherwise the oldest from the host that has the most, so that a flood displaces itself.
+//  2. Otherwise the oldest from the host that has the most strangers, so that a host that floods
+//     the node loses its own connections.
 //
-// It does not matter whether a stranger has sent a hello, because that needs no secret.
+// It does not matter whether a stranger has sent the first message of the authentication handshake,
+// because anybody can send that without knowing the job's shared secret.
 #pragma once
 
 #include <cstddef>
@@ -23,7 +25,7 @@ struct EvictionCandidate {
   Duration age;
 };
 
-// Returns an index into `oldest_first`, which must not be empty.
+// Returns the index of the connection to close in `oldest_first`, which must not be empty.
 size_t choose_eviction(std::span<const EvictionCandidate> oldest_first);
 
 }  // namespace hemiola::net

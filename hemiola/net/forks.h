@@ -1,5 +1,5 @@
-// A child process created by fork() keeps its parent's sockets open, so peers would not notice
-// promptly when the parent fails.
+// A child process created by fork() keeps its parent's sockets open, so the other nodes of a
+// training job would not notice promptly when the parent fails.
 #pragma once
 
 namespace hemiola::net {

@@ -1,5 +1,6 @@
 // The wire format of a message on a connection between two nodes, and the parser that splits a byte
-// stream into messages. Each frame is a header of 44 bytes followed by the body:
+// stream into messages. A message on the wire is called a *frame*. It is a header of 44 bytes
+// followed by the body. Each field of the header is listed after its byte offset:
 //
 //   0  u16 magic "HM"     2  u16 wire version   4  u32 length of the body   8  u16 kind
 //  10  u16 header check  12  u32 sender        16  u32 generation          20  u32 checksum of body
@@ -7,10 +8,13 @@
 //  32  u32 time of sending  36  u32 age of the cause  40  u16 its node  42  u16 its worker
 //
 // The kind is the type of the message. The generation is a number that grows whenever the job's set
-// of nodes changes. The third line is for resending after a reconnection (core/streams.h), and the
-// fourth for the record of the run (MessageTrace in core/message.h). All numbers are little-endian.
-// The header check covers the other 42 bytes: it detects garbage before the parser believes the
-// length.
+// of nodes changes. The third line (StreamHead) has the message's sequence number, and that of the
+// last message received from the other node, so that lost messages can be resent after a
+// reconnection (core/streams.h). The fourth line (MessageTrace in core/message.h) serves only to
+// measure who has waited for whom. The *cause* is the request of a worker that began the chain of
+// messages to which this one belongs, and its age is the time from that request to the sending. All
+// numbers are little-endian. The header check covers the other 42 bytes: it detects garbage before
+// the parser relies on the length.
 #pragma once
 
 #include <array>
@@ -43,8 +47,9 @@ std::array<std::byte, kFrameHeaderBytes> encode_header(Kind kind, NodeId from,
 
 // Splits the stream of one authenticated peer into messages, without copying the bodies. A body
 // larger than kDirectBytes is received directly into its own buffer, which is at most
-// max_frame_bytes long. A smaller one becomes a slice of a shared block of 64 KB. When that block
-// is full, it lives on for as long as its slices do, and the parser continues in a new one.
+// max_frame_bytes long. A smaller one becomes a slice of a block, a buffer of 64 KB that several
+// bodies share. When that block is full, it lives on for as long as its slices do, and the parser
+// continues in a new one.
 class FrameParser {
  public:
   static constexpr size_t kBlockBytes = 64 << 10;
@@ -53,13 +58,14 @@ class FrameParser {
   FrameParser(NodeId peer, NodeId self, size_t max_frame_bytes)
       : peer_(peer), self_(self), max_frame_bytes_(max_frame_bytes) {}
 
-  // Where to put the next bytes of the stream, in order; the second part may be empty. Call it only
-  // after next() has returned nothing. REQUIRES: error().empty().
+  // Returns two buffers into which the caller receives the next bytes of the stream, filling the
+  // first one first. The second may be empty. Call it only after next() has returned nothing.
+  // REQUIRES: error().empty().
   std::array<std::span<std::byte>, 2> space();
   void filled(size_t bytes);  // reports how many bytes were put into space()
 
-  // Returns the next complete message. Returns nullopt if more bytes are needed, or if the stream
-  // is corrupt; then error() says why.
+  // Returns the next complete message, with its sender and kind. Returns nullopt if more bytes are
+  // needed, or if the stream is corrupt; then error() says why.
   std::optional<Envelope> next();
   const std::string& error() const { return error_; }
 
@@ -86,7 +92,7 @@ class FrameParser {
   size_t begin_ = 0;
   size_t end_ = 0;
 
-  // A large body that is arriving; until it is whole, begin_ == end_.
+  // A large body that is arriving; until it is complete, begin_ == end_.
   std::optional<MutableBytes> direct_;
   size_t direct_filled_ = 0;
   FrameHeader direct_header_;

@@ -1,6 +1,7 @@
-// The handshake in which two nodes prove to each other that they know the job's secret. A
-// connection gets no buffers until the handshake has succeeded, so unauthenticated clients cannot
-// exhaust memory. The *dialler* is the node that opens the connection.
+// The handshake in which two nodes prove to each other that they know the job's secret. No message
+// buffers are allocated for a connection until the handshake has succeeded, so unauthenticated
+// clients cannot exhaust memory. The *dialler* is the node that opens the connection, and the
+// *acceptor* is the other one.
 //
 //   dialler                      acceptor
 //   hello, nonce d    ------->
@@ -11,7 +12,8 @@
 //
 // At any step, either side may send `refuse` with a reason instead, and close the connection. Each
 // step is one block of 64 bytes. The node with the lower NodeId decides which connection the two
-// keep, so exactly one remains when both dial at the same moment.
+// keep, so exactly one remains when both dial at the same moment. If that node is the dialler, it
+// announces its decision to keep this connection with `commit`.
 //
 // The class does no I/O and takes its nonce as an argument, so it is deterministic.
 #pragma once
@@ -27,7 +29,8 @@
 namespace hemiola::net {
 
 // Why a connection is refused. Most values name the property on which the two nodes disagree;
-// `nodes` is their number, and `rank` is a NodeId. `busy` means that they already have a
+// `version` is that of the wire protocol, `job` the job's name, `nodes` the number of nodes in the
+// job, and `rank` the NodeId of one of the two. `busy` means that the two already have a
 // connection.
 enum class Refusal : uint8_t { none, version, job, nodes, secret, rank, encryption, busy };
 
@@ -40,10 +43,10 @@ struct Block {
   uint16_t version = kWireVersion;
   Step step = Step::hello;
   Refusal refusal = Refusal::none;
-  uint32_t from = 0;
-  uint32_t to = 0;
-  uint32_t nodes = 0;
-  uint32_t encrypted = 0;
+  uint32_t from = 0;               // the sender's NodeId
+  uint32_t to = 0;                 // the receiver's NodeId
+  uint32_t nodes = 0;              // the number of nodes in the job
+  uint32_t encrypted = 0;          // whether the sender wants TLS after the handshake
   uint32_t job = 0;                // digest of the job's name
   std::array<uint8_t, 32> data{};  // hello: nonce; proof: the proof; refuse, commit: zeros
 };
@@ -101,7 +104,8 @@ class Handshake {
   Refusal judge(const Block& hello) const;
   // The text for Outcome::why. `by_them` is set if it is the peer that has refused.
   std::string sentence(Refusal refusal, const Block& theirs, bool by_them) const;
-  // The HMAC of `purpose`, the job's name and both hellos.
+  // The HMAC of `purpose`, the job's name and both hellos. `purpose` is a label that makes the two
+  // proofs and the session key differ.
   std::array<uint8_t, 32> seal(const char* purpose) const;
   Block block(Block::Step step) const;
   bool i_decide() const { return identity_->self < peer_; }

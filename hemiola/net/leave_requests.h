@@ -1,6 +1,7 @@
-// Receives requests to leave the job: SIGINT, SIGTERM, SIGHUP, SIGUSR1, or a command from the
-// launcher, the process that has started the nodes. The first request makes the process shut down
-// gracefully. The effect of a second signal depends on who started the process.
+// Receives requests that this process leave the training job, or that the whole job end: SIGINT,
+// SIGTERM, SIGHUP, SIGUSR1, or a command from the launcher, the process that has started the nodes.
+// The first request makes the process shut down gracefully. The effect of a second signal depends
+// on who started the process.
 #pragma once
 
 #include <chrono>
@@ -39,18 +40,20 @@ class SignalTimes {
 // Thread safety: a thread of its own waits for the signals and calls the listener.
 class LeaveRequests {
  public:
+  // Who has started the process.
   enum class From : uint8_t {
-    // Started by a user or the system: any of the signals asks this node to leave, a second one
-    // ends the process at once.
+    // Started by a user, or by an external system such as Slurm: any of the signals asks this node
+    // to leave, and a second one ends the process at once.
     user,
-    // Started by our launcher: SIGINT asks to end the job, because the terminal sends it to all
-    // nodes; SIGTERM asks this node to leave. Only the launcher ends the process at once.
+    // Started by Hemiola's launcher: SIGINT asks to end the job, because the terminal sends it to
+    // all nodes; SIGTERM asks this node to leave. Only the launcher ends the process at once.
     launcher
   };
 
-  // `control` is a file descriptor to which the launcher writes 'l' (leave when the job can spare
-  // this node), 'p' (leave, because the machine is being preempted) or 'e' (end the job). When it
-  // closes, the launcher is gone and this process ends at once. Pass -1 if there is no launcher.
+  // `control` is a file descriptor to which the launcher writes 'l' (leave as soon as the job would
+  // keep its minimum number of nodes without this one), 'p' (leave in any case, because the machine
+  // is being preempted) or 'e' (end the job). When it closes, the launcher is gone and this process
+  // ends at once. Pass -1 if there is no launcher.
   explicit LeaveRequests(From from, int control = -1);
   // For a node that is embedded in an application's process. The application handles the signals
   // itself, and calls asked().
@@ -59,21 +62,22 @@ class LeaveRequests {
   LeaveRequests(const LeaveRequests&) = delete;
   LeaveRequests& operator=(const LeaveRequests&) = delete;
 
-  // Sets the listener, the function that receives the requests. While there is none, a user's
-  // signal ends the process at once, because there is nothing to shut down yet, and a launcher's
-  // request is kept for the listener.
+  // Sets the listener, the function that receives each request as a LeaveAsked, which has the two
+  // arguments of asked(). While there is none, a user's signal ends the process at once, because
+  // there is nothing to shut down yet, and a launcher's request is kept for the listener.
   void set_handler(std::function<void(LeaveAsked)> to);
   // Makes a request that this node leaves, or that the whole job ends. With `may_wait` the node
-  // stays until the job can spare it.
-  bool asked(bool whole_job, bool may_wait = false);  // false: kept until there is a listener
+  // stays for as long as the job would have too few nodes without it. Returns false if there is no
+  // listener yet and the request is kept for it.
+  bool asked(bool whole_job, bool may_wait = false);
   // Call this when the node has seen the end of its job. The process is then shutting down anyway,
   // so later requests are ignored and the launcher is told to wait for it.
   void finish();
   static constexpr char kFinishing = 'f';  // the byte that finish() sends to the launcher
 
  private:
-  void watch();
-  void read_commands(bool& open);
+  void watch();                    // the main loop of the thread
+  void read_commands(bool& open);  // clears `open` if control_ should not be read again
   void signalled(int signal);
 
   const From from_;

@@ -4,8 +4,8 @@
 // Synchronous training (hemiola/exact_steps.h) keeps megabytes of model data in flight, and a
 // heartbeat that waited behind them would make a healthy node look silent. Its messages are
 // therefore "bulk": they keep their order among themselves, but they reach the socket only when no
-// other message waits. Any other message waits at most for the bulk frame that has been started,
-// and for what the kernel holds unsent.
+// other message waits. Any other message waits at most for the bulk frame whose sending has begun,
+// and for the bytes in the kernel's send buffer.
 //
 // Thread safety: only the thread that is running the node's event loop (loop_lock.h) may use it. It
 // never blocks.
@@ -24,6 +24,8 @@
 
 namespace hemiola::net {
 
+// `kind` is the type of a message. The bulk ones are those of `steps`, the state machine of
+// synchronous training.
 constexpr bool is_bulk(Kind kind) { return machine_of(kind) == StateMachineId::steps; }
 
 // A message that has not been framed yet.
@@ -31,16 +33,16 @@ struct WaitingMessage {
   Kind kind;
   Generation generation;  // the version of the set of nodes under which it is sent
   Bytes body;
-  StreamHead stream;  // its position in the stream of messages between the two nodes
-  MessageTrace trace;
+  StreamHead stream;   // its sequence number, and an acknowledgement for the other direction
+  MessageTrace trace;  // for profiling: when it was sent, and which worker's request caused it
 };
 
 class Link {
  public:
-  // `tls`: null for a plain connection. The socket must outlive the link.
+  // `tls` is null for an unencrypted connection. The socket `fd` must outlive the link.
   Link(int fd, NodeId self, NodeId peer, size_t max_frame_bytes, std::unique_ptr<TlsSession> tls);
 
-  // True if messages can be sent: any encryption is set up.
+  // True if messages can be sent, which with TLS requires that the handshake is complete.
   bool ready() const { return !tls_ || tls_->ready(); }
 
   // Queues a message for flush(). The arguments other than `body` are fields of the frame's header.
@@ -55,8 +57,9 @@ class Link {
   size_t backlog() const { return queue_.bytes(); }
 
   // Receives a limited number of bytes, so that other links get their turn, and passes each message
-  // to `sink`. Returns true if there may be more. Set `to_the_end` if the socket has reported a
-  // hang-up; a short read then does not stop it.
+  // with its header fields (an Envelope) to `sink`. Returns true if there may be more. Set
+  // `to_the_end` if the socket has reported a hang-up. The function then keeps reading even after a
+  // read that has returned fewer bytes than it asked for.
   bool receive(bool to_the_end, const std::function<void(Envelope&&)>& sink);
   // Whether a bulk frame, or a part of one, has been received since the last call.
   bool take_bulk_progress() { return std::exchange(bulk_progress_, false); }
@@ -65,6 +68,7 @@ class Link {
   const std::string& broken() const { return broken_; }
   // The link is broken because the other end closed or reset the connection.
   bool closed_by_peer() const { return closed_by_peer_; }
+  // Marks the link as broken. Only the first reason is kept.
   void fail(std::string why) {
     if (broken_.empty()) broken_ = std::move(why);
   }
@@ -95,8 +99,8 @@ class Link {
   NodeId self_;
   FrameParser parser_;
   SendQueue queue_;                          // all messages but the bulk ones
-  std::deque<WaitingMessage> waiting_bulk_;  // may still be overtaken
-  SendQueue started_bulk_;                   // whole frames, which are sent before anything else
+  std::deque<WaitingMessage> waiting_bulk_;  // bulk messages that others may still overtake
+  SendQueue started_bulk_;                   // bulk frames being sent; they precede all others
   bool limits_unsent_ = false;               // kUnsentBytes has been set on the socket
   bool bulk_progress_ = false;
   std::unique_ptr<TlsSession> tls_;

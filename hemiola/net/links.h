@@ -2,14 +2,15 @@
 // connections that are not yet authenticated ("strangers"), and one link (an authenticated
 // connection) to each peer.
 //
-// Until a connection has proved that it knows the job's secret, it costs only a file descriptor and
-// a few hundred bytes, for at most `hello_ms`. There is room for `max_strangers` of them plus one
-// for each peer that has no link, so peers that all dial at once do not displace each other. Beyond
-// that, a new connection evicts an older one (eviction.h).
+// Until a connection has proved that it knows the job's secret (a password that all its nodes
+// share), it costs only a file descriptor and a few hundred bytes, for at most `hello_ms`. There is
+// room for `max_strangers` such connections plus one for each peer that has no link, so peers that
+// all dial at once do not displace each other. Beyond that, a new connection evicts an older one
+// (eviction.h).
 //
 // Thread safety: only the thread that is running the node's event loop (loop_lock.h) may use it.
-// The LinkSink, which receives what happens, is called only from ready(), read_on(), tick() and
-// settle(), and may itself call send() and dial().
+// The LinkSink, which is told of arriving messages and of links that come up or break, is called
+// only from ready(), read_on(), tick() and settle(), and may itself call send() and dial().
 #pragma once
 
 #include <functional>
@@ -30,11 +31,11 @@ namespace hemiola::net {
 struct LinksOptions {
   Identity identity;  // what this node says and proves about itself in the handshake
   TlsSettings tls;
-  size_t max_frame_bytes = size_t{256} << 20;
+  size_t max_frame_bytes = size_t{256} << 20;  // the limit for the body of a message
   // The most that is queued for a peer that is still being dialled.
   size_t high_water_bytes = size_t{64} << 20;
   size_t max_strangers = 64;
-  int hello_ms = 5'000;
+  int hello_ms = 5'000;  // how long the handshake, which authenticates a connection, may take
   int join_ms = 60'000;  // after this time, a peer that cannot be reached counts as lost
   // After this time, a machine that does not respond at all counts as lost.
   int silence_ms = 15'000;
@@ -50,7 +51,7 @@ class LinkSink {
 };
 
 struct LinkStats {
-  uint64_t bytes_sent = 0;  // frames, headers included
+  uint64_t bytes_sent = 0;  // including the header of each message
   uint64_t messages_sent = 0;
   uint64_t bytes_received = 0;
   uint64_t messages_received = 0;
@@ -65,20 +66,26 @@ class Links {
   // Opens a connection ("dials"). peer_up or peer_lost follows, unless the link exists already.
   void dial(const Outbox::Dial& request, Instant now);
 
-  // Ends a dial, and closes the link once all queued bytes are sent. peer_lost may follow.
+  // Stops any attempt to connect to the peer, and closes the link once all queued bytes are sent.
+  // peer_lost may follow.
   void hang_up(NodeId peer);
 
   // Queues a message for the next flush(). If there is no link yet, the message waits while the
   // peer is being dialled, else it is dropped. Throws Error if the body exceeds max_frame_bytes.
+  // The other arguments go into the message's header (core/message.h): its type, the version number
+  // of the job's set of nodes, its sequence numbers for resending, and timestamps for performance
+  // measurements.
   void send(NodeId to, Kind kind, Generation generation, Bytes body, StreamHead stream = {},
             MessageTrace trace = {});
 
   // Handles the epoll events of the socket that is registered with the poller under `token`.
   void ready(uint64_t token, uint32_t events, Instant now);
-  // Continues to read from the sockets that had more data than one pass of the loop may read.
+  // Continues to read from the sockets that had more data than one iteration of the event loop may
+  // read.
   void read_on(Instant now);
   bool has_more() const { return !reading_.empty(); }  // whether read_on() has work to do
 
+  // Writes the queued messages to the sockets.
   void flush();
   // Closes broken connections and tells the sink. Returns true if there were any.
   bool settle(Instant now);
@@ -100,17 +107,19 @@ class Links {
  private:
   struct Connection;
   struct Peer;
-  static constexpr uint64_t kListener = 0;
+  static constexpr uint64_t kListener = 0;  // the token of the listening socket
   static constexpr Instant kNever{INT64_MAX};
 
   Connection& open(Fd fd, bool tcp, Handshake handshake, std::string where, Instant now);
   void accept_waiting(Instant now);
   // Evicts strangers until there is room for another. Returns false if none may be evicted.
   bool make_room_for_stranger(Instant now);
+  // Makes one attempt to connect to the peer.
   void attempt(NodeId peer, Instant now);
   // A non-blocking connect() has ended. If it has succeeded, this begins the handshake.
   void connected(Connection& connection);
   void read_handshake(Connection& connection, Instant now);
+  // Handles one complete, fixed-size message (a block) of the handshake.
   void on_handshake_block(Connection& connection, Instant now);
   // The handshake has succeeded: makes this connection the peer's link, replacing an older one.
   void commit(Connection& connection, Instant now);
@@ -118,8 +127,10 @@ class Links {
   void up(Connection& connection, Instant now);
   void receive(Connection& connection, bool to_the_end, Instant now);
   void arrived(Connection& connection, Envelope&& envelope);
-  // Reports an empty heartbeat when a large message that is arriving has delayed the real one.
+  // Gives the sink an empty heartbeat from the peer when a large message that is still arriving has
+  // delayed the real one, so that the peer is not taken for failed.
   void stand_in_for_heartbeat(Connection& connection, Instant now);
+  // Removes and returns the messages that were queued while the peer had no link.
   std::vector<WaitingMessage> take_waiting(Peer& peer);
   void flush(Connection& connection);
   void update_backlog(Connection& connection);
@@ -148,7 +159,7 @@ class Links {
   uint64_t strangers_refused_ = 0;
   bool leaving_ = false;
   std::vector<Connection*> dirty_;    // have queued bytes since the last flush
-  std::vector<Connection*> reading_;  // had more data than one pass of the loop may read
+  std::vector<Connection*> reading_;  // have data left for read_on()
   std::vector<Connection*> broken_;   // settle() removes them
   size_t backlog_ = 0;
   Instant next_tick_ = kNever;

@@ -1,9 +1,10 @@
 // The lock on a node's event loop, which different threads run at different times (node.h). Only
-// its holder may touch the protocols' state machines, the connections and the timers.
+// its holder may touch the node's connections, its timers and the state machines that handle its
+// messages.
 //
-// All operations are sequentially consistent, and Node relies on that: a thread that queues a
-// request for the loop and fails to take the lock may return, because the holder checks the queue
-// again after it has released the lock.
+// All operations are sequentially consistent, and the class Node, which implements the loop, relies
+// on that: a thread that queues a request for the loop and fails to take the lock may return,
+// because the holder checks the queue again after it has released the lock.
 #pragma once
 
 #include <atomic>
@@ -28,7 +29,7 @@ class LoopLock {
   }
 
  private:
-  std::atomic<uint32_t> state_{0};  // 0: free, 1: held, 2: held and a thread may sleep
+  std::atomic<uint32_t> state_{0};  // 0: free, 1: held, 2: held, and others may be waiting
 };
 
 }  // namespace hemiola::net

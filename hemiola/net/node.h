@@ -1,14 +1,17 @@
 // Runs a node's protocols, which are the state machines in its NodeCore (core/node_core.h), on real
-// sockets, timers and worker threads. sim::World is its simulated counterpart.
+// sockets, timers and worker threads. In the simulator, sim::World does the same job. The
+// *membership* is the list of the job's nodes, and a *link* is the connection to another node (a
+// *peer*).
 //
 // Whichever thread holds the loop lock (loop_lock.h) runs the event loop: it takes events from the
-// poller (an epoll wrapper), passes them to the core, and carries out the effects that it returns,
-// such as messages to send. Usually that is the thread in run(). But a worker that posts a call (a
-// blocking request to a state machine) takes the lock if it is free, and runs the loop itself until
-// the call is complete, so that no thread has to wake another between a request and its answer.
-// Such a worker is called the driver, and there is at most one.
+// poller (an epoll wrapper), passes them to the NodeCore, and carries out the effects that its
+// state machines collect in an Outbox, such as messages to send. Usually that is the thread in
+// run(). But a worker that posts a call (a blocking request to a state machine) takes the lock if
+// it is free, and runs the loop itself until the call is complete, so that no thread has to wake
+// another between a request and its answer. Such a worker is called the driver, and there is at
+// most one.
 //
-// Threads sleep in the poller or on a futex. Only the driver may poll briefly first
+// Threads sleep in the poller or on a futex. Only the driver may busy-wait briefly before it sleeps
 // (spin_policy.h).
 #pragma once
 
@@ -36,30 +39,31 @@ namespace hemiola::net {
 struct NodeOptions {
   NodeId self;
   uint32_t nodes = 1;
-  std::string job;     // nodes of different jobs refuse each other
-  std::string secret;  // shared by all nodes of the job
+  std::string job;     // the job's name; nodes of different jobs refuse each other
+  std::string secret;  // the password with which the job's nodes authenticate each other
   TlsSettings tls;
 
   // Back pressure: when more than this is queued for sending, the loop accepts no calls from
   // workers until the queue has shrunk to half of it.
   size_t high_water_bytes = size_t{64} << 20;
   size_t max_frame_bytes = size_t{256} << 20;  // the longest message
-  int join_ms = 60'000;                        // to reach a peer
+  int join_ms = 60'000;                        // the time allowed for connecting to a peer
   int hello_ms = 5'000;                        // for a new connection to authenticate itself
   int silence_ms = 15'000;    // after this time, a machine that does not respond counts as lost
   int spin_us = 20;           // how long a waiting worker polls before it sleeps
   int flush_ms = 2'000;       // at the end: to send what is queued, and for peers to close
-  size_t max_strangers = 64;  // limits unauthenticated connections; see links.h
-  uint16_t wire_version = kWireVersion;  // of the protocol; only tests change it
+  size_t max_strangers = 64;  // limits the connections that are not authenticated yet (links.h)
+  uint16_t wire_version = kWireVersion;  // of the message format; only tests change it
 
   // Called by the thread that runs the loop, so it must not block. Empty: no log.
   std::function<void(Level, std::string_view)> log;
-  // Proposes a new membership (the list of the job's nodes) to the service that stores it by
-  // compare-and-swap, which answers through Node::post_event. Must not block.
+  // Asks the service that stores the membership, such as etcd, to replace it by compare-and-swap.
+  // The answer comes through Node::post_event. Must not block.
   std::function<void(Outbox::Proposal)> propose;
 };
 
-// Counts frames between nodes, headers included. May be read at any time; numbers only grow.
+// Counts the messages between nodes and their bytes, headers included. May be read at any time;
+// numbers only grow.
 struct NodeStats {
   std::atomic<uint64_t> bytes_sent{0};
   std::atomic<uint64_t> messages_sent{0};
@@ -70,8 +74,9 @@ struct NodeStats {
 
 class Node final : private LinkSink {
  public:
-  // worker_main runs in a separate thread for each of this node's workers, and again in new threads
-  // after each change of the membership. Its WorkerPort is the worker's interface to the node.
+  // `listener` is the socket that accepts connections from peers. worker_main runs in a separate
+  // thread for each of this node's workers, and again in new threads after each change of the
+  // membership. Its WorkerPort is the worker's interface to the node.
   Node(NodeOptions options, Listener listener, std::unique_ptr<NodeCore> core,
        std::function<void(WorkerPort&)> worker_main);
   ~Node() override;
@@ -80,7 +85,7 @@ class Node final : private LinkSink {
 
   // Runs the job in the calling thread, starting with a timer event that makes the cluster state
   // machine, which manages the membership, join the job. When it returns, all workers have ended
-  // and all links are closed. Call it once.
+  // and all links are closed, and the result says how the job has ended. Call it once.
   JobOver run();
 
   // Ends the job on this node as failed, so that run() returns `reason`. From any thread, also
@@ -89,8 +94,8 @@ class Node final : private LinkSink {
   // Like stop("interrupted"), but safe in a signal handler.
   void interrupt();
 
-  // Gives the node an event from outside, such as MembershipStored. From any thread, also before
-  // run().
+  // Gives the node an event from outside, such as the answer of the service that stores the
+  // membership (MembershipStored). From any thread, also before run().
   void post_event(Event event);
 
   // Makes a blocking call, as a worker does with WorkerPort::call, from a thread that is not a
@@ -102,7 +107,7 @@ class Node final : private LinkSink {
   void beside(std::function<void()> work);
 
   const NodeStats& stats() const { return stats_; }
-  // The time that the state machines get. From any thread.
+  // The current time on the clock that the state machines see. From any thread.
   Instant now() const { return poller_.now(); }
 
  private:
@@ -111,13 +116,14 @@ class Node final : private LinkSink {
     Instant when;
     uint64_t order = 0;  // timers of the same instant fire in the order they were set
     StateMachineId target{};
-    uint64_t tag = 0;
+    uint64_t tag = 0;  // tells the state machine `target` which of its timers has fired
     friend bool operator>(const Timer& a, const Timer& b) {
       return a.when != b.when ? a.when > b.when : a.order > b.order;
     }
   };
 
-  // LinkSink
+  // The interface LinkSink, through which links_ reports what happens on the connections. `again`
+  // means that the peer has been connected before.
   void message(Envelope&& envelope) override;
   void peer_up(NodeId peer, bool again) override;
   void peer_lost(PeerLost loss) override;
@@ -131,21 +137,23 @@ class Node final : private LinkSink {
   void on_notice(const Notice& notice);
   void start_workers();
   void stop_workers();
-  // Joins the workers that stop_workers() has told to stop, and reports that they have.
+  // Joins the workers that stop_workers() has told to stop, and tells the state machines that they
+  // have stopped. This ends the phase that parting_ describes.
   void end_parting();
-  // Cancels the timers of the state machines that are created anew for each membership.
+  // Cancels the timers of the state machines that are created anew for each membership, such as
+  // those that synchronise the model, which is the *shared state* of the nodes.
   void forget_timers_of_shared_state();
   void take_external_events();
   bool halted() const { return over_ || parting_; }
   void job_over(JobOver how);
   void process();  // does all work that is pending, by repeating process_once()
   void process_once(bool& more);
-  bool take_calls();
+  bool take_calls();  // moves the calls in posted_ to taken_, and handles them
   void poll_events();
   void take_events(std::span<const epoll_event> events);
   void fire_timers();
   void arm_timer();
-  void publish_stats();
+  void publish_stats();  // updates stats_ from the counters of links_
   void shut_down();
   // Releases the loop lock, and makes sure that any call posted in the meantime is handled.
   void release();

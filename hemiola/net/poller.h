@@ -1,15 +1,17 @@
 // Waits for sockets, for a timer, or for a wake-up ("kick") from another thread.
 //
-// Two kinds of thread wait here, and an event should wake only one of them. So there are two nested
-// epoll instances. The inner one holds the sockets and the timer. A training thread may run the
-// event loop itself while it waits for an answer; it is then called the *driver*, and waits on the
-// inner instance directly. The loop's own thread waits on the outer one, called the *gate* because
-// it can be opened and closed: it reports the inner events only while it is open. A driver closes
-// the gate, and then knows that its events wake no other thread. The inner events are
-// edge-triggered.
+// A node handles these events in its event loop. Two kinds of thread wait here, the loop's own
+// thread and the training threads, and an event should wake only one of them. So there are two
+// nested epoll instances. The inner one holds the sockets and the timer. A training thread may run
+// the event loop itself while it waits for the answer to one of its requests; it is then called the
+// *driver*, and waits on the inner instance directly. The loop's own thread waits on the outer one,
+// called the *gate* because it can be opened and closed: it reports the inner events only while it
+// is open. A driver closes the gate, and then knows that its events wake no other thread. The inner
+// events are edge-triggered.
 //
-// Thread safety: any thread may call the kicks, wait_at_gate() and now(). The other methods are
-// called one at a time, by the thread that runs the event loop (loop_lock.h) or by the driver.
+// Thread safety: any thread may call kick_loop(), kick_driver(), wait_at_gate() and now(). The
+// other methods are called one at a time, by the thread that runs the event loop (loop_lock.h) or
+// by the driver.
 #pragma once
 
 #include <sys/epoll.h>
@@ -31,6 +33,8 @@ class Poller {
 
   Poller();
 
+  // add() registers a socket with the inner instance, and change() modifies its registration.
+  // `events` is an epoll mask, such as EPOLLIN.
   void add(int fd, uint64_t token, uint32_t events);
   void change(int fd, uint64_t token, uint32_t events);
 
@@ -40,26 +44,28 @@ class Poller {
 
   // Waits until there is an inner event and the gate is open, or until kick_loop().
   void wait_at_gate(int timeout_ms);
-  void open_gate(bool open);
+  void open_gate(bool open);  // false closes it
 
-  // Both are safe in a signal handler. kick_driver() causes an inner kKick event.
+  // kick_loop() wakes the thread in wait_at_gate(). kick_driver() causes an inner event with the
+  // token kKick. Both are safe in a signal handler.
   void kick_loop() const;
   void kick_driver() const;
 
-  // Reports kTimer once at `when`, in terms of now(); replaces the time set before.
+  // Sets the timer, so that an event with the token kTimer occurs once when now() reaches `when`.
+  // This replaces any time that was set before.
   void arm(Instant when);
 
   // Real time since the poller was created.
   Instant now() const;
 
  private:
-  int64_t start_ns_;
-  Fd inside_;  // the inner epoll instance
-  Fd gate_;
-  Fd loop_kick_;
-  Fd driver_kick_;
+  int64_t start_ns_;  // the monotonic clock when the poller was created
+  Fd inside_;         // the inner epoll instance
+  Fd gate_;           // the outer one
+  Fd loop_kick_;      // the eventfd of kick_loop()
+  Fd driver_kick_;    // the eventfd of kick_driver()
   Fd timer_;
-  bool open_ = true;
+  bool open_ = true;  // whether the gate is open
 };
 
 }  // namespace hemiola::net

@@ -15,13 +15,15 @@ namespace hemiola::net {
 
 class SendQueue {
  public:
-  static constexpr size_t kChunkBytes = 64 << 10;
-  // A body of this size or more is not copied: a reference then costs less.
+  static constexpr size_t kChunkBytes = 64 << 10;  // the size of a buffer for small messages
+  // A body of this size or more is not copied, because keeping a reference to it costs less.
   static constexpr size_t kShareFrom = 4 << 10;
 
+  // Appends a message, which consists of a header and a body. `Bytes` is reference-counted.
   void add(std::span<const std::byte> header, const Bytes& body);
 
-  // Describes the first parts of the queue in `into`, for one vectored write. Returns their number.
+  // Fills `into` with the first contiguous ranges of unsent bytes, for one vectored write. Returns
+  // how many entries it has filled.
   size_t parts(std::span<iovec> into) const;
   // Removes the first `bytes` bytes, which were sent.
   void sent(size_t bytes);
@@ -30,6 +32,7 @@ class SendQueue {
   bool empty() const { return bytes_ == 0; }
 
  private:
+  // A contiguous range of bytes to send.
   struct Segment {
     Bytes hold;  // keeps the memory alive
     const std::byte* data;

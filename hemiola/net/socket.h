@@ -46,22 +46,23 @@ Fd start_connect(const SocketAddress& to);
 void tune(int fd, bool tcp, int silence_ms);
 
 // Makes a TCP socket refuse further bytes while it holds about `bytes` that it has not yet sent. It
-// does nothing to a Unix socket, whose bytes are with the receiver as soon as they are written.
+// does nothing to a Unix socket, whose bytes reach the receiver as soon as they are written.
 void limit_unsent_bytes(int fd, int bytes);
 
 // The socket on which a node accepts connections. It is opened before the node is created, so that
-// the port chosen for "tcp:host:0" is known by then.
+// the port that the system chooses for "tcp:host:0" is known by then.
 class Listener {
  public:
-  // Throws Error if the address is in use, is not of this machine, or is too long.
+  // `address` is "tcp:host:port" or "unix:/path". Throws Error if it is in use, does not belong to
+  // this machine, or is too long.
   static Listener open(const std::string& address);
-  // Accepts nobody: for a job of one node.
+  // Returns a listener without a socket, for a job that has only one node.
   static Listener none() { return Listener(Fd(), "", ""); }
   ~Listener();
   Listener(Listener&&) = default;
   Listener& operator=(Listener&&) = delete;
 
-  // Contains the port that was chosen.
+  // The address on which it listens, with the port that the system has chosen in place of 0.
   const std::string& address() const { return address_; }
   int fd() const { return fd_.get(); }
 

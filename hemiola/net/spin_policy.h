@@ -15,14 +15,15 @@ class SpinPolicy {
  public:
   // Call this before each wait.
   bool should_spin() { return failures_ < kMaxFailures || ++skipped_ % kRetryEvery == 0; }
+  // Call this after polling. `succeeded` says whether the answer arrived during it.
   void tried(bool succeeded) { failures_ = succeeded ? 0 : failures_ + 1; }
 
  private:
   static constexpr uint32_t kMaxFailures = 4;
   static constexpr uint32_t kRetryEvery = 32;
 
-  uint32_t failures_ = 0;  // in a row
-  uint32_t skipped_ = 0;
+  uint32_t failures_ = 0;  // unsuccessful polls in a row
+  uint32_t skipped_ = 0;   // waits that began with kMaxFailures or more failures
 };
 
 }  // namespace hemiola::net

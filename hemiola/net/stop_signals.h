@@ -1,14 +1,16 @@
 // Catches the signals that ask a process to stop: SIGINT, SIGTERM, SIGHUP and SIGUSR1.
 //
 // The kernel delivers a signal to any thread that has not blocked it, and a program may have
-// threads before it joins a job; importing PyTorch is enough. Blocking the signals and reading a
-// signalfd would therefore miss them. Instead a handler writes each signal's number into a pipe.
+// threads before it joins a training job as a node; importing PyTorch is enough. Blocking the
+// signals and reading a signalfd would therefore miss them. Instead a handler writes each signal's
+// number into a pipe.
 //
-// Terminals and schedulers send these signals to all processes of a job, including the helpers that
-// a node has forked, such as the workers of a data loader. The node needs its helpers until it has
-// shut down, so they ignore the signals, unless the node itself has sent them or is gone.
+// Terminals and schedulers send these signals to all processes of a job, including the helper
+// processes that a node has forked, such as the workers of a data loader. The node needs its
+// helpers until it has shut down, so they ignore the signals, unless the node itself has sent them
+// or is gone.
 //
-// Handlers belong to the whole process, so the state behind this header does too.
+// Signal handlers belong to the whole process, so the pipe and all other state are global too.
 #pragma once
 
 #include <signal.h>
@@ -32,6 +34,7 @@ class StopSignals {
   std::optional<int> take() const;
 };
 
+// The four signals that are listed at the top.
 sigset_t stop_signal_set();
 
 // Installs the handlers again after a library has replaced them. Does nothing unless a StopSignals

@@ -1,8 +1,8 @@
 // Encrypts a connection between two nodes with TLS 1.3.
 //
 // TLS starts after Hemiola's own handshake (handshake.h), in which both nodes have proved that they
-// know the job's secret. By default it uses a pre-shared key that this handshake derives from the
-// secret. Alternatively, both sides present certificates.
+// know the job's secret, a password that all its nodes share. By default it uses a pre-shared key
+// that this handshake derives from the secret. Alternatively, both sides present certificates.
 #pragma once
 
 #include <array>
@@ -49,37 +49,41 @@ class TlsContext {
 };
 
 // The encryption of one connection. It does not touch the socket: encrypted bytes pass through two
-// buffers, so that one write carries many records.
+// buffers, so that one write carries many TLS records.
 class TlsSession {
  public:
-  // The context must outlive the session.
+  // The context must outlive the session. `client` says whether this side is the TLS client, and
+  // `key` is the pre-shared key.
   TlsSession(const TlsContext& context, bool client, const SessionKey& key);
   ~TlsSession();
   TlsSession(const TlsSession&) = delete;
   TlsSession& operator=(const TlsSession&) = delete;
 
-  // Where to put the next bytes from the socket.
+  // Where to put the next bytes from the socket. Then tell received() how many there were.
   std::span<std::byte> incoming_space();
   void received(size_t bytes) { in_end_ += bytes; }
-  // What to send over the socket next.
+  // What to send over the socket next. Then tell sent() how many bytes the socket has accepted.
   std::span<const std::byte> outgoing() const { return std::span(out_).subspan(out_begin_); }
   void sent(size_t bytes);
 
   enum class Status : uint8_t { done, blocked, broken };
-  // Continues the TLS handshake. `blocked`: first more bytes must be sent or received.
+  // Continues the TLS handshake. `blocked` means that more bytes must be sent or received first.
+  // ready() is true once the handshake is complete.
   Status shake();
   bool ready() const { return ready_; }
 
-  // Encrypts the beginning of `plain`. `blocked`: send what is outgoing first.
+  // Encrypts the beginning of `plain`, and sets `taken` to the number of bytes consumed. `blocked`
+  // means that outgoing() must be sent first.
   Status write(std::span<const std::byte> plain, size_t& taken);
-  // Decrypts into `plain`. `blocked` means that more bytes must arrive first. `broken` with an
-  // empty error() means that the peer has closed the connection.
+  // Decrypts into `plain`, and sets `given` to the number of bytes written. `blocked` means that
+  // more bytes must arrive first. `broken` with an empty error() means that the peer has closed the
+  // connection.
   Status read(std::span<std::byte> plain, size_t& given);
 
   const std::string& error() const { return error_; }
 
  private:
-  friend struct TlsPipe;
+  friend struct TlsPipe;  // OpenSSL's callbacks, which access the buffers and the key
   // Converts the result of an OpenSSL call. `doing` describes the call for the error message.
   Status judge(int result, const char* doing);
 

@@ -1,7 +1,7 @@
 // For tests and benchmarks of the network layer: minimal state machines that connect, echo messages
 // and end, and a way to run several nodes in one process. A state machine handles the events of a
-// node's event loop, and appends its messages and other actions to an Outbox. A worker thread asks
-// it for something by posting a Call.
+// node's event loop, and appends its messages and other actions to an Outbox. A worker thread makes
+// a request to a state machine by posting a Call through its WorkerPort.
 #pragma once
 
 #include <unistd.h>
@@ -25,8 +25,8 @@ struct Toy {
   uint32_t workers = 1;                // on each node
 };
 
-// Replaces the real cluster state machine: it connects all nodes and starts their workers; the job
-// ends when all workers have called Finish.
+// Replaces the cluster state machine, which manages the set of nodes in a real job. It connects all
+// nodes and starts their workers. The job ends when all workers have posted a Finish.
 class ToyCluster : public StateMachine {
  public:
   struct Finish : Call {
@@ -58,8 +58,9 @@ class ToyCluster : public StateMachine {
   }
 
  private:
-  // Adopts the list of all nodes as generation (version) 1. Workers start only when all nodes have
-  // done so, because messages of another generation are dropped.
+  // Adopts the list of all nodes as the job's membership (its set of nodes), with the generation
+  // (version number) 1. Workers start only when all nodes have done so, because messages of another
+  // generation are dropped.
   void enter(Outbox& out) {
     Membership membership{Generation{1}, {}};
     for (uint32_t i = 0; i < toy_.addresses.size(); ++i) {
@@ -83,8 +84,8 @@ class ToyCluster : public StateMachine {
   std::vector<Call*> finished_;
 };
 
-// Replaces the state machine of the parameter tables: it sends a body to a node, which sends it
-// back.
+// Replaces the state machine of the parameter server. For each Echo that a worker posts, it sends
+// the payload `body` to the node `peer`, which sends it back.
 class ToyEcho : public StateMachine {
  public:
   struct Echo : Call {
@@ -92,7 +93,7 @@ class ToyEcho : public StateMachine {
     NodeId peer;
     Bytes body;
     uint32_t copies = 1;  // how many times it is sent; only the last is answered
-    Bytes answer;         // result
+    Bytes answer;         // the result: the payload as it came back
   };
 
   void on(Event& event, Instant, Outbox& out) override {
@@ -135,6 +136,7 @@ inline std::unique_ptr<NodeCore> toy_core(NodeId self, const Toy& toy) {
   return core;
 }
 
+// The transport over which the nodes communicate.
 enum class Over { unix_sockets, tcp };
 
 inline std::string toy_address(Over over, const std::string& name) {
@@ -142,7 +144,7 @@ inline std::string toy_address(Over over, const std::string& name) {
   return "unix:/tmp/hemiola-toy-" + std::to_string(::getpid()) + "-" + name;
 }
 
-// Several nodes in this process, each with its loop in a thread.
+// Several nodes in this process, each with its event loop in a thread.
 class ToyNodes {
  public:
   // Main is the code of each worker, and Adjust may change a node's options before it is created.
@@ -178,6 +180,7 @@ class ToyNodes {
     }
   }
 
+  // Waits until all nodes have ended, and returns for each whether it succeeded and why it ended.
   const std::vector<JobOver>& join() {
     for (auto& thread : threads_) thread.join();
     threads_.clear();

@@ -1,19 +1,22 @@
-// Finds out for whom a blocked worker has waited, and how fast the links are, under any protocol.
+// Finds out for whom a blocked worker has waited, and how fast the network links are, by observing
+// all messages of a node, whatever their protocol. The results go into the run's *record*, the
+// measurements from which its performance report is made.
 //
 // The last message before a worker may continue says little about the reason for its wait, because
 // that message often comes from a node that only passes something on. So every message carries its
-// Cause: the worker's request to the engine (its *call*, such as a barrier or a fetch of rows) that
-// began the chain of events. A message that is sent while a call is handled has that call as its
-// cause, and one that is sent while another message is handled inherits the cause of that message.
-// A call that completes inherits the cause of the event that has completed it.
+// Cause: the worker's request to its node's event loop (its *call*, such as a barrier or a fetch of
+// rows) that began the chain of events. A message that is sent while a call is handled has that
+// call as its cause, and one that is sent while another message is handled inherits the cause of
+// that message. A call that completes inherits the cause of the event that has completed it.
 //
 // For example, worker A waits at a barrier from time 0. Worker B arrives at time 5 and tells the
 // leader, whose answer reaches A at time 6. The cause is B's call, so A has waited for B from 0 to
-// 5, and has communicated from 5 to 6. If A fetches a row that its owner can send at once, the
-// cause is A's own call, and all of the time is communication.
+// 5, and has communicated from 5 to 6. If A fetches a row of parameters that the node which stores
+// it can send at once, the cause is A's own call, and all of the time is communication.
 //
-// A node whose process was suspended has delayed every chain that goes through it, so in chains
-// that began before it woke up, it replaces the cause by its own id and the time of waking.
+// If the process of a node was suspended, it has delayed every chain of events that passes through
+// it. For chains that began before it woke up, the node therefore names itself as the cause, with
+// the time at which it woke up.
 #pragma once
 
 #include <functional>
@@ -35,7 +38,8 @@ class MessageTracer final : public EventObserver {
     Instant begin, end;
   };
 
-  // `now` reads the node's own clock. `clock` must outlive this.
+  // `now` reads the node's own clock. `clock` converts that time into one that all nodes share, and
+  // must outlive this object.
   MessageTracer(NodeId self, const SharedClock& clock, std::function<Instant()> now)
       : self_(self), clock_(clock), now_(std::move(now)) {}
 
@@ -46,10 +50,11 @@ class MessageTracer final : public EventObserver {
   // suspended.
   void expect_timer(Instant when) { timer_due_ = when; }
 
-  // These two return what is new since their last call.
+  // These two return what is new since they were last called: the counts of bytes and messages that
+  // this node has sent, and its suspensions.
   ProcessUsage take_sent() { return std::exchange(sent_, {}); }
   std::vector<Suspension> take_suspensions() { return std::exchange(suspensions_, {}); }
-  // Writes the totals of the incoming links into `process`.
+  // Writes the totals of the incoming links into `process`, this process's part of the record.
   void describe_links(ProcessRecord& process) const;
 
  private:
@@ -63,7 +68,7 @@ class MessageTracer final : public EventObserver {
   };
   struct IncomingLink {
     uint64_t bytes = 0, messages = 0;
-    std::optional<Duration> shortest_transit;
+    std::optional<Duration> shortest_transit;  // the shortest time from sending to arrival
     Transfers transfers;
   };
 

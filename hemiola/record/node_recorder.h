@@ -1,9 +1,15 @@
-// Everything that one node records, and the parts of the other nodes that it has collected.
+// Holds one node's part of the *record* of a training run, and the parts that it has collected from
+// other nodes. The record consists of measurements over time, from which the run's performance
+// report is made. Each process contributes a ProcessRecord, which has measurements for each
+// *interval* of time, and a list of *incidents*: nodes that failed, left or joined, and
+// checkpoints.
 //
-// Measurements come from three places: the workers' meters (worker_meter.h), the tracer in the
-// node's event loop (message_tracer.h), and the run's events, such as the end of an epoch. This
-// class puts them on the time axis that all nodes share. The state machine in state_machine.h tells
-// it when to do so, and exchanges the results with the other nodes.
+// Measurements come from three places: each worker's *meter*, which measures how it spends its time
+// (worker_meter.h); the *tracer* in the node's event loop, which measures the links and finds out
+// for whom a worker has waited (message_tracer.h); and the run's events, such as the end of an
+// epoch. This class puts them on a common time axis, using a clock that is synchronised between the
+// nodes (the *shared* clock). The state machine in state_machine.h tells it when to do so, and
+// exchanges the results with the other nodes.
 #pragma once
 
 #include <deque>
@@ -32,8 +38,8 @@ struct ProcessResources {
 class NodeRecorder {
  public:
   struct Options {
-    ProcessRecord process;  // with the fields that describe it, such as its node and its workers
-    std::function<Instant()> now;                      // the clock of the node's event loop
+    ProcessRecord process;         // this process; only descriptive fields, such as `node`, are set
+    std::function<Instant()> now;  // the clock of the node's event loop
     std::function<ProcessResources()> resources = {};  // empty in simulations
   };
 
@@ -43,15 +49,18 @@ class NodeRecorder {
 
   WorkerMeter& meter(size_t worker) { return meters_[worker]; }
   Instant now() const { return now_(); }
-  // Notes metrics, checkpoints, and that training continues after a change of the nodes.
+  // Records the event if it reports metrics, a checkpoint, or that training continues after a
+  // change of the set of nodes.
   void observe(const RunEvent& event);
+  // The names of the parameter tables, for reporting the rows that workers waited for most.
   void set_table_names(std::vector<std::string> names);
-  // Adds what is known about other processes, or about earlier executions of the run.
+  // Adds what is known about other processes, or about those from before the run was resumed.
   void merge(ProcessRecord process);
-  // Like merge(), but `update` lacks the intervals before its first one, and the incidents if it
-  // has none. It is ignored unless the rest is known.
+  // Like merge(), but `update` has only the process's latest intervals. The earlier intervals are
+  // kept, and so are the known incidents if `update` has none. It is ignored unless this node
+  // already has a matching record of that process.
   void merge_update(ProcessRecord update);
-  // The processes that this node knows, with its own as of the last measure().
+  // The records of all processes that this node knows, with its own as of the last measure().
   std::vector<ProcessRecord> processes();
   ProcessRecord own_process();
   std::vector<ProcessRecord> other_processes();
@@ -63,31 +72,41 @@ class NodeRecorder {
   // The shared time at which the record's time axis begins, if it is known yet.
   std::optional<Instant> origin() const { return origin_; }
   void set_origin(Instant origin) { origin_ = origin; }
-  // On the leader: chooses the origin if there is none, so that `now` is the end of what is known.
+  // On the leader: chooses the origin if there is none, so that `now` falls at the end of the
+  // records that it has. A resumed run thus continues their time axis.
   void choose_origin(Instant now);
+  // Converts a time on this node's clock to seconds on the time axis.
   // REQUIRES: the origin is known.
   double seconds_at(Instant local) const { return (clock_.shared(local) - *origin_).seconds(); }
 
-  // This node's workers begin to work, or do so again.
+  // Called whenever this node's workers start or restart. Only the first call has an effect.
   void start(Instant now) { started_at_ = started_at_.value_or(now); }
   // Brings the record of this process up to `now`. It does nothing until the origin is known and
-  // the workers have started. Asking for `resources` takes system calls.
+  // the workers have started. `with_resources` also reads the CPU time and the memory use, which
+  // takes system calls.
   void measure(Instant now, bool with_resources);
   void add_incident(const Incident& incident);
-  // When the last of this node's workers began the call in which it was then stopped for a change
-  // of the nodes, or `stopped_at` if one was still working then. Ask once after each change.
+  // A change of the set of nodes has stopped this node's workers at `stopped_at`. Returns when the
+  // pause in training really began. If all workers were already blocked in requests to the node,
+  // that is when the last of them blocked, and otherwise it is `stopped_at`. Call it once per
+  // change.
   Instant take_start_of_pause(Instant stopped_at);
-  // The record of this process as JSON: all of it, and what has changed since the last call. Each
-  // is left empty unless it is wanted, or if nothing has been measured yet.
+  // The record of this process as JSON: `whole` is all of it, and `update` is what has changed
+  // since the last call. Each is left empty unless it is wanted, or if nothing has been measured
+  // yet.
   struct Texts {
     std::string whole, update;
-    bool update_is_whole = false;
+    bool update_is_whole = false;  // everything has changed, so `whole` also serves as the update
   };
   Texts take_texts(bool wants_whole, bool wants_update);
-  // The mean time for which this node's workers have been blocked, as of the last measure().
+  // The time for which this node's workers have been blocked, averaged over the workers, as of the
+  // last measure().
   Duration blocked() const { return blocked_; }
 
  private:
+  // An event that observe() has noted. A `plotted_metric` is one that the user's program reports
+  // for a chart, and `end_of_pause` means that training continues after a change of the set of
+  // nodes.
   struct Observation {
     enum class Kind : uint8_t { metric, plotted_metric, checkpoint, end_of_pause };
     Kind kind{};
@@ -108,12 +127,13 @@ class NodeRecorder {
   std::optional<Instant> origin_, started_at_;
   Instant measured_at_, resources_read_at_;
   double cpu_seconds_ = 0;  // when the resources were last read
+  // How often the process was suspended, so that it could not run, and the longest time in seconds.
   double suspensions_ = 0, longest_suspension_ = 0;
   Duration blocked_;
 
-  std::mutex mutex_;  // guards all that follows
-  ProcessRecorder own_;
-  RunRecord others_;
+  std::mutex mutex_;                       // guards all that follows
+  ProcessRecorder own_;                    // builds the record of this process
+  RunRecord others_;                       // the records of other processes
   std::vector<Observation> observations_;  // that are not in own_ yet
   std::vector<std::string> table_names_;
 };

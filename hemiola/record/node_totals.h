@@ -1,5 +1,7 @@
-// The sums over a run's record from which the diagnosis is made: one for each node, however many
-// processes it has had, and one for the whole job.
+// Adds up the *record* of a training run, which holds measurements of how each worker has spent its
+// time and what went over each link (record.h). There are totals for each node and for the whole
+// job. A node's totals cover all its processes, of which it has several if it was restarted. The
+// diagnosis of what has slowed the run down (diagnosis.h) is made from these totals.
 #pragma once
 
 #include <map>
@@ -10,22 +12,25 @@
 namespace hemiola::record {
 
 struct NodeTotals {
-  // The share of its workers' time.
+  // The fraction of the workers' time that went into an activity, such as computing or saving.
   double share(Activity activity) const { return ratio(usage[activity], usage.total_seconds()); }
+  // The fraction in which they were blocked, either by the transfer of messages (`communicating`)
+  // or by a worker that was not ready (`waiting`).
   double blocked_share() const { return share(Activity::communicating) + share(Activity::waiting); }
-  // Steps in which the nodes synchronise, which are fewer than the micro-batches.
+  // The number of training steps. A step that is split into micro-batches counts once here, whereas
+  // `usage` counts each micro-batch as a step.
   double whole_steps() const;
 
   static double ratio(double part, double whole) { return whole > 0 ? part / whole : 0; }
 
   std::string host;
   uint32_t cores = 0, workers = 0;
-  bool uses_network = false;
-  double seconds = 0;  // for which it has had a process
-  WorkerUsage usage;
-  ProcessUsage process;
-  StepTimes step_times;
-  std::map<uint32_t, Peer> peers;
+  bool uses_network = false;  // false if its links are Unix sockets, or if it has none
+  double seconds = 0;         // for how long its processes have run
+  WorkerUsage usage;          // the workers' seconds in each activity, and their examples and steps
+  ProcessUsage process;       // CPU time, traffic and reads of parameters
+  StepTimes step_times;       // how long the computing in the steps took
+  std::map<uint32_t, Peer> peers;  // by node: the time spent waiting for it, and its traffic
 };
 
 struct JobTotals {
@@ -34,8 +39,8 @@ struct JobTotals {
   // The time that the workers of other nodes have waited for `node`, as a share of their time.
   double waiting_caused_by(uint32_t node) const;
 
-  std::map<uint32_t, NodeTotals> nodes;
-  NodeTotals all;
+  std::map<uint32_t, NodeTotals> nodes;  // by the number of the node
+  NodeTotals all;                        // the whole job
 };
 
 }  // namespace hemiola::record

@@ -1,23 +1,28 @@
-// The numbers that the page of a report draws (page.h).
+// Computes the JSON data from which the HTML report of a training run (page.h) draws its charts.
+// The input is the run's *record*, which holds its metrics and its measurements over time.
 //
 // The record of 256 nodes has many megabytes, and far more detail than a screen can show. So the
-// page gets a digest: sums over the processes of each node, curves of the whole job, and a timeline
-// whose intervals become longer as it gets more rows. The format is private to the scripts in
-// page/. A name that the user has chosen is always a value in it and never a key, because a key
-// such as `__proto__` has a special meaning in JavaScript.
+// page gets a digest: totals for each node (summed over its processes, if it was restarted), curves
+// of the whole job, and a timeline. The timeline shows what each worker did in each interval of
+// time, with one row per worker, and its intervals become longer as it gets more rows. The format
+// is private to the scripts in page/. A name that the user has chosen is always a JSON value and
+// never a key, because a key such as `__proto__` has a special meaning in JavaScript.
 #pragma once
 
 #include "hemiola/record/page.h"
 
 namespace hemiola::record {
 
-inline constexpr size_t kMaxTimelineCells = 32768;
+inline constexpr size_t kMaxTimelineCells = 32768;  // rows times intervals
 inline constexpr size_t kMaxWorkerRows = 512;  // with more workers, there is one row for each node
+// Up to this many nodes, each also gets its own curves of resource use.
 inline constexpr size_t kMaxNodesWithCurves = 6;
 
-// The facts, settings, verdict, totals and learning curves of a run.
+// What a comparison of runs shows of each: basic facts such as its name and duration, its settings,
+// a diagnosis of what limited its speed, its totals, and its learning curves.
 Json comparison_data(const ReportedRun& run);
-// The same, and also its nodes, its timeline and its use of resources over time.
+// For the report of a single run: the same, and also its nodes, its timeline and its use of
+// resources over time.
 Json report_data(const ReportedRun& run);
 
 }  // namespace hemiola::record

@@ -1,6 +1,7 @@
-// A report must work without any other file, so the library contains the HTML, CSS and JavaScript
-// of its page. They are ordinary files in hemiola/record/page/ and third_party/uplot/, which the
-// build turns into string constants (cmake/embed_page_sources.cmake).
+// The report of a training run is one HTML page, which must work without any other file. The
+// Hemiola library therefore contains the HTML, CSS and JavaScript from which it builds that page.
+// They are ordinary files in hemiola/record/page/ and third_party/uplot/ (a plotting library),
+// which the build turns into string constants (cmake/embed_page_sources.cmake).
 #pragma once
 
 #include <string_view>

@@ -1,9 +1,12 @@
-// Builds the record of this process from measurements.
+// Builds the *record* of this process: a timeline of how its workers (training threads) spent their
+// time, what it sent, which values the training metrics had, and which *incidents* occurred. An
+// incident is a checkpoint, or a node that fails, leaves or joins. The leader collects the records
+// of all processes, so that the performance of the run can be analysed (record.h).
 //
-// A measurement covers a span of time that need not fit the record's intervals, so it is spread
-// evenly over the intervals that it overlaps. All times are seconds on the record's time axis. The
-// class remembers the earliest interval that has changed, so that only the new part has to be sent
-// to the leader.
+// The record divides time into intervals of equal length. A measurement covers a span of time that
+// need not fit these intervals, so it is spread evenly over the intervals that it overlaps. All
+// times are seconds since training first began. The class remembers the earliest interval that has
+// changed, so that only the new part has to be sent to the leader.
 #pragma once
 
 #include <deque>
@@ -22,28 +25,32 @@ class ProcessRecorder {
   };
   // What has changed since the last call of take_changes().
   struct Changes {
-    uint32_t first_interval = UINT32_MAX;
-    bool incidents = false;
+    uint32_t first_interval = UINT32_MAX;  // the earliest that has changed; UINT32_MAX: none
+    bool incidents = false;                // whether the list of incidents has changed
   };
 
   // `process` has the fields that describe the process, such as its node.
   explicit ProcessRecorder(ProcessRecord process) : process_(std::move(process)) {}
 
   bool has_begun() const { return process_.interval_seconds > 0; }
-  void begin(double time);
+  void begin(double time);  // starts the record at `time`
   // Extends the record to `time`. The following methods cut off what is later than that.
   void advance(double time);
 
-  // Whatever workers seem to have done in this range, they were stalled. Call it before add().
+  // Notes that the whole process was suspended in this range. add() then counts the workers' time
+  // in it as stalled, whatever activity was measured, so call this first.
   void add_suspension(TimeRange range);
+  // These add what one worker, or the whole process, has done in `range`.
   void add(TimeRange range, size_t worker, const WorkerUsage& usage);
   void add(TimeRange range, const ProcessUsage& usage, double memory_bytes = 0);
-  // Ignores values that are not finite, and new names if there are kMaxMetrics already.
-  // A new name is ignored if there are `most_names` already.
+  // Adds a value of a metric, such as the loss. Ignores values that are not finite, and new names
+  // if there are `most_names` already.
   void add_metric(const std::string& name, double time, double value,
                   size_t most_names = kMaxMetrics);
   void add_incident(const Incident& incident);
-  // The workers train again, which ends the pause of the incidents since the last call.
+  // Notes that the workers train again at `time`, after a change of the set of nodes has paused
+  // them. This sets the length of the pause in the incidents since the last call, except
+  // checkpoints.
   void end_pause(double time);
 
   Changes take_changes() { return std::exchange(changes_, {}); }
@@ -54,6 +61,7 @@ class ProcessRecorder {
   // the range that is in it and the share of the range that this part is.
   template <class AddPart>
   void spread(TimeRange range, const AddPart& add_part);
+  // The fraction of `range` during which the process was suspended.
   double suspended_share(TimeRange range) const;
 
   ProcessRecord process_;

@@ -1,11 +1,13 @@
-// Small records for tests.
+// Builds small performance records for tests. A record holds the measurements of a training run
+// over time, such as how each worker has spent its time. The run's report is made from it.
 #pragma once
 
 #include "hemiola/record/process_recorder.h"
 
 namespace hemiola::record {
 
-// A process with one worker that has computed from `began` to `ended`, 100 examples a second.
+// Returns the record of a process that runs node number `node`. Its only worker has computed
+// without waiting from `began` to `ended` (in seconds), at 100 examples and 10 steps a second.
 inline ProcessRecord computing_process(uint32_t node, double began, double ended) {
   ProcessRecorder recorder({.node = node});
   recorder.begin(began);

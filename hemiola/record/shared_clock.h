@@ -1,11 +1,12 @@
 // Relates a node's own clock to that of the leader, the node that coordinates the job.
 //
-// The protocols only measure durations. But the record of a run (record.h), which says how each
-// worker has spent its time, has one time axis for all nodes, and the time that a message is under
-// way is the difference of two nodes' clocks. So each node asks the leader for its time now and
-// then, as in NTP, and assumes that the question took as long as the answer.
-// The error is at most half of the round trip, so the fastest recent exchange counts. A new leader
-// keeps the offset that it has, and the shared time therefore continues when the leader changes.
+// Training itself needs no common clock, because its protocols only measure durations. But a run
+// also records how each worker has spent its time (record.h), on one time axis for all nodes, which
+// is called the *shared time*. Measuring how long a message is under way needs that axis too. So
+// each node asks the leader for its time now and then, as in NTP, and assumes that the question
+// took as long as the answer. The error is at most half of the round trip, so the fastest recent
+// exchange counts. A node that becomes the leader keeps its offset from the shared time, so that
+// time does not jump when the leader changes.
 #pragma once
 
 #include <optional>
@@ -16,18 +17,22 @@ namespace hemiola::record {
 
 class SharedClock {
  public:
+  // Whether this node knows the shared time.
   bool is_set() const { return offset_.has_value(); }
-  // REQUIRES: is_set().
+  // Converts a time of this node's clock to the shared time. REQUIRES: is_set().
   Instant shared(Instant local) const { return local + *offset_; }
 
-  // This node's clock defines the shared time, unless it knows that time already.
+  // Call this when the node becomes the leader. If it does not know the shared time yet, its own
+  // clock defines that time.
   void lead() { offset_ = offset_.value_or(Duration{}); }
-  // The next answer replaces the offset, however long it takes.
+  // Call this when another node becomes the leader. The next answer then replaces the offset,
+  // however long its round trip takes.
   void follow_new_leader() { error_.reset(); }
 
-  // The leader has answered with `leader_time`. The other two are local times.
+  // The leader has answered with `leader_time`. `asked` and `answered` are the local times at which
+  // the question was sent and the answer arrived.
   void on_answer(Instant asked, Instant leader_time, Instant answered) {
-    // Quartz clocks drift apart, so an old measurement is worth less.
+    // Quartz clocks drift apart, so the error of a measurement grows by 1 ns in this many ns.
     constexpr int64_t kNanosecondsPerDrift = 50'000;
     const Duration error{(answered - asked).ns / 2};
     const Duration drift{(answered - measured_at_).ns / kNanosecondsPerDrift};
@@ -38,8 +43,8 @@ class SharedClock {
   }
 
  private:
-  std::optional<Duration> offset_;
-  std::optional<Duration> error_;
+  std::optional<Duration> offset_;  // the shared time minus the local time
+  std::optional<Duration> error_;   // the largest possible error of `offset_` when it was measured
   Instant measured_at_;
 };
 

@@ -1,14 +1,16 @@
-// Brings the records of all nodes together, so that they survive the failure of any one node.
+// Brings the records of all nodes together, so that they survive the failure of any one node. A
+// *record* holds measurements of a training run over time, such as how workers spent their time and
+// how many bytes were sent. The run's HTML report is made from the records.
 //
 // Every node keeps the record of its own process (node_recorder.h), and regularly sends what has
-// changed to the *collectors*. These are the leader, which coordinates the job and writes the file,
-// and the member that would take over from it. A node that becomes a collector, or whose link was
-// broken, gets the whole record again, and the earlier collectors pass on what they have collected.
-// So what a failed node has already sent is lost only if both collectors fail before they are
-// replaced, and even then the file has what the leader had written.
+// changed to the *collectors*. These are the leader, which coordinates the job and writes all
+// records to the file record.json, and the node that would take over from it. A node that becomes a
+// collector, or whose link was broken, gets the whole record again, and the earlier collectors pass
+// on what they have collected. So what a failed node has already sent is lost only if both
+// collectors fail before they are replaced, and even then the file has what the leader had written.
 //
 // No message is acknowledged and nobody waits for one, so recording cannot hold up a job. A message
-// has the complete values of the intervals that it covers, not increments, so a repetition is
+// has the complete values of the time intervals that it covers, not increments, so a repetition is
 // harmless.
 //
 // The leader also answers the requests by which the others synchronise their clocks
@@ -26,19 +28,23 @@
 
 namespace hemiola::record {
 
-// Sends this node's record to the collectors now. The call does not wait for the delivery.
+// A request (Call) to the state machine to send this node's record to the collectors now. It does
+// not wait for the delivery.
 struct SendRecord : Call {
   SendRecord() : Call(StateMachineId::record) {}
 };
 
-// Deliberate defects, which the tests must notice.
+// Deliberate defects, which tests switch on to show that they notice them. With `single_collector`
+// only the leader collects. With `nothing_passed_on` a new collector does not get what the earlier
+// ones have collected.
 enum class RecordSabotage : uint8_t { none, single_collector, nothing_passed_on };
 
 class RecordStateMachine final : public StateMachine {
  public:
   struct Options {
     NodeId self;
-    // The time between two sendings at the start of a run. It then grows to about a second.
+    // The *period* is the time between two transmissions of the record. This is its length at the
+    // start of a run. It then grows to about a second.
     Duration shortest_period = milliseconds(50);
     // Called on the leader after each period.
     std::function<void()> on_period = {};
@@ -59,6 +65,8 @@ class RecordStateMachine final : public StateMachine {
     bool has_others = false;  // and the records of other processes that this node has
   };
 
+  // A Notice is a message from another state machine of this node, and the Membership is the list
+  // of the job's current nodes (members).
   void on_notice(const Notice& notice, Instant now, Outbox& out);
   void on_membership(const Membership& membership);
   void on_job_started(Instant now, Outbox& out);
@@ -66,6 +74,8 @@ class RecordStateMachine final : public StateMachine {
   void tick(Instant now, Outbox& out);
   void send_records(Instant now, Outbox& out);
   void ask_for_time(Instant now, Outbox& out);
+  // The earliest time after which one of the failed members was not heard again, or else
+  // paused_at_.
   Instant first_silence() const;
   void note_changed_members(Instant now);
   Duration period(Instant now) const;
@@ -81,8 +91,10 @@ class RecordStateMachine final : public StateMachine {
   // About the change of the membership that is under way.
   std::vector<Member> working_;  // the members when training last started or resumed
   std::vector<Member> leaving_;  // those that have asked to leave since
+  // When the workers were stopped for the change.
   std::optional<Instant> paused_at_;
-  std::map<NodeId, Instant> last_heard_;  // before that pause
+  // When the last message from each node arrived before that.
+  std::map<NodeId, Instant> last_heard_;
 };
 
 }  // namespace hemiola::record

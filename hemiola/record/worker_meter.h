@@ -1,12 +1,15 @@
 // Measures how one worker (a training thread) spends its time.
 //
-// The worker reports each change of its Activity, and the meter adds the time up in short spans.
-// The node's event loop takes these spans several times a second, and enters them into the record
-// (process_recorder.h).
+// The worker reports each change of its Activity, such as computing, communicating, waiting or
+// saving, and the meter adds the time up in short spans. The node's event loop takes these spans
+// several times a second, and adds them to the measurements from which the report of the training
+// run is made (process_recorder.h). A *call* is a request of the worker to that event loop, which
+// blocks the worker until it is answered.
 //
 // Two things are known only afterwards: whether a blocked worker was waiting for another worker or
-// for messages, and whether a step has stalled. Time that was already handed over is then corrected
-// by a further span, in which one activity has a negative time.
+// for messages, and whether a step has *stalled*, that is, has taken far longer than usual. Time
+// that was already reported to the event loop is then corrected by a further span, in which one
+// activity has a negative time.
 #pragma once
 
 #include <atomic>
@@ -20,14 +23,15 @@
 namespace hemiola::record {
 
 // Thread safety: take(), take_start_of_aborted_call() and set_resolution() may be called from any
-// thread, and the other methods from the thread that runs the worker's program.
+// thread, and the other methods from the thread that runs the worker's training code.
 class WorkerMeter {
  public:
   struct Span {
     Instant begin, end;
-    WorkerUsage usage;
+    WorkerUsage usage;  // the seconds of each activity, and the numbers of examples and steps
   };
-  // A row of a table, and the time for which the worker was blocked because of it.
+  // A row of a table of model parameters, and the time for which the worker was blocked until the
+  // row arrived.
   struct BlockingRow {
     TableId table;
     Key key;
@@ -36,19 +40,20 @@ class WorkerMeter {
   // `spans` and `row_reads` are what is new since the last take(); the others are totals.
   struct Reading {
     std::vector<Span> spans;
-    ProcessUsage row_reads;
+    ProcessUsage row_reads;  // how many rows were local, cached or fetched
     StepTimes step_times;
-    std::vector<BlockingRow> hot_rows;
-    double fetch_seconds = 0;
-    Duration blocked;  // communicating and waiting
+    std::vector<BlockingRow> hot_rows;  // the few rows that have blocked the worker longest
+    double fetch_seconds = 0;           // the sum over all blocking rows
+    Duration blocked;                   // communicating and waiting
   };
 
-  // The first call starts the measurement. Returns the previous activity.
+  // The first use of this method starts the measurement. Returns the previous activity.
   Activity switch_to(Activity activity, Instant now);
 
-  // The worker is blocked between these two calls. The time until the causing call was made counts
-  // as waiting for that call's node, and the rest as communicating. Returns how long the worker was
-  // blocked.
+  // These mark the beginning and the end of a call. `cause` is the call, possibly of another
+  // worker, that has set off the messages which ended this one. The time until that call was made
+  // counts as waiting for its node, and the rest as communicating. end_call() returns how long the
+  // worker was blocked.
   void begin_call(Instant now);
   Duration end_call(Instant now, const std::optional<Cause>& cause);
   // The call has ended without an answer, because the set of nodes changes.
@@ -63,10 +68,11 @@ class WorkerMeter {
   // micro-batch, the computing in between counts as the optimizer's. `in_step` is the number of
   // micro-batches in the new one's step.
   void begin_micro_batch(uint64_t optimizer_steps, uint32_t in_step, Instant now);
-  // Excludes the computing since the previous step from the statistics of steps. It is called at a
+  // Excludes the computing since the previous step from the statistics of steps. It is used at a
   // collective operation, before which a program may do other work, such as an evaluation.
   void forget_step();
-  // The worker has trained on a block of data, which consists of one step or more.
+  // The worker has trained on a block, an assigned part of the training data, which takes one step
+  // or more.
   void count_block();
   // How long the worker has computed in its current step.
   Duration computed_in_step(Instant now);
@@ -97,6 +103,7 @@ class WorkerMeter {
 
   // Counts the current activity up to `now`.
   void advance(Instant now);
+  // Adds this time to the activity in the open span. `cause` is the node that was waited for.
   void book(Instant begin, Instant end, Activity activity, std::optional<NodeId> cause = {});
   void close_span();
   // Cancels the time that take() has already reported for the current call, and returns when the
@@ -104,6 +111,7 @@ class WorkerMeter {
   Instant withdraw_call();
   // Ends the current step, and returns its computing time minus any stalled time.
   double close_step(StallDetector& detector, double examples);
+  // Keeps a bounded, evenly spaced sample of the steps' times.
   void sample_step(double seconds_per_example);
 
   std::atomic<int64_t> resolution_ns_ = seconds(interval_seconds_at(0)).ns;
@@ -116,6 +124,7 @@ class WorkerMeter {
   std::optional<Instant> aborted_call_began_;
   Span open_;  // it ends at counted_until_
   Step step_;
+  // end_step() has ended a step or micro-batch, and no other has begun or been forgotten since.
   bool follows_micro_batch_ = false;
   StallDetector step_stalls_, optimizer_stalls_;
   uint64_t steps_ = 0, steps_per_sample_ = 1;

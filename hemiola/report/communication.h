@@ -1,8 +1,9 @@
-// Notices that a run spends most of its time communicating, and knows what to try instead.
+// Detects that a training job spends most of its time communicating, and suggests to the user how
+// to communicate less.
 //
 // A worker waits either for a slower node or for messages that are under way. The slowest node
-// waits only for the second reason, so the least waiting time of all nodes is a lower bound on the
-// time that communication costs. stalls.h reports the first reason.
+// waits only for the second reason, so the shortest waiting time of any node is a lower bound on
+// the time that communication costs. Slow nodes are reported by stalls.h.
 #pragma once
 
 #include <map>
@@ -19,24 +20,30 @@ class CommunicationDetector {
   // For each node, the total time that one of its workers has waited so far.
   using Waited = std::map<NodeId, Duration>;
 
-  // Call this a few times a second. It returns the share of the time that communication has taken,
-  // at the first call at which that is more than half of a run of at least ten seconds.
+  // Call this a few times a second. It returns a value at most once: the fraction of the time that
+  // communication has taken, as soon as that exceeds one half over at least ten seconds.
   std::optional<double> observe(const Waited& waited, Instant now);
 
  private:
-  // Periods in which the set of nodes stays the same are measured from their first sample.
+  // The arguments of the observe() call with which the measurement began. It begins again whenever
+  // the set of nodes changes.
   Waited at_start_;
   Instant start_;
   bool has_reported_ = false;
 };
 
-// How a job shares its model, as far as the advice depends on it.
+// How the workers synchronise the model, as far as the advice depends on it.
 struct SharingOfModel {
+  // The job declares synchronous steps, in which all nodes sum the gradients of one batch.
   bool has_exact_steps = false;
+  // If each worker trains its own copy of the model: how and how often the copies are averaged.
   std::optional<AverageRule> average = {};
-  bool bounds_staleness = false;  // of the rows of tables
+  // Reads from the parameter server have a staleness bound, as in BSP or SSP, and so may wait.
+  bool bounds_staleness = false;
 };
 
+// Returns the event that tells the user that communication limits the job, and what to try instead.
+// `share` is the result of observe().
 CommunicationBound advise_on_communication(double share, const SharingOfModel& sharing);
 
 }  // namespace hemiola

@@ -1,8 +1,9 @@
 // Detects a straggler: a node that holds up the others.
 //
 // It works under any synchronisation scheme, because it looks only at waiting times. The straggler
-// is the node that waits least while most others wait much more. Waiting that is equal on all nodes
-// is the cost of the scheme, and is not attributed to any node.
+// is the node whose workers spend the least time waiting for other nodes, while those of most other
+// nodes wait much longer. Waiting that is equal on all nodes is the cost of the scheme, and is not
+// attributed to any node.
 #pragma once
 
 #include <deque>
@@ -19,8 +20,8 @@ class StragglerDetector {
   // For each node, the total time that one of its workers has waited so far.
   using Waited = std::map<NodeId, Duration>;
 
-  // Call this a few times a second. It returns a message if there is a straggler, but names the
-  // same node at most once a minute.
+  // Call this a few times a second. It returns a message for the user if there is a straggler, but
+  // names the same node at most once a minute.
   std::optional<std::string> observe(const Waited& waited, Instant now);
 
  private:

@@ -1,4 +1,5 @@
-// The results of a run, and the two files in its folder that record them.
+// The results of a run (one execution of a training job), and the two files in its folder that
+// record them.
 //
 // metrics.jsonl gets a line after each epoch, so that a run can be followed and a failed run leaves
 // its history. summary.json is written once at the end and appears atomically. The leader, which is
@@ -25,6 +26,7 @@ namespace hemiola {
 
 // Seconds, summed over workers (training threads). `wait_rows` is the wait for parameters from
 // other nodes, `wait_clock` the wait for slower workers, and `average` the time in model averaging.
+// `idle` is the time in other waits, such as for collective operations and checkpoints.
 struct TimeSpent {
   double compute = 0, evaluate = 0, wait_rows = 0, wait_clock = 0, average = 0, idle = 0;
 
@@ -39,13 +41,16 @@ struct TimeSpent {
 // The counters of one worker, or their sum over several workers or generations. A generation lasts
 // from one change of the set of nodes to the next.
 struct WorkerTotals {
-  TimeSpent time;                          // without waits, which are in `tables`
-  WorkerStats tables;                      // accesses to each table of parameters
-  DelayHistogram delays;                   // averaging: changes by others that each step missed
-  std::map<std::string, uint64_t> rounds;  // averaging rounds on this node, by why they ended
+  // Without `wait_rows` and `wait_clock`, which are counted in `tables`.
+  TimeSpent time;
+  WorkerStats tables;  // accesses to each table (matrix) of parameters
+  // Under model averaging: how often other workers changed a replica during one of its steps.
+  DelayHistogram delays;
+  // The number of averaging rounds (exchanges between workers) on this node, by why they ended.
+  std::map<std::string, uint64_t> rounds;
 
-  // Adds the counters of an earlier generation. The waiting times per node are left out, because
-  // the nodes had other ranks then.
+  // Adds the counters of an earlier generation. The times in `tables` that say for which node a
+  // worker has waited are left out, because the nodes had other ranks then.
   void add_earlier(const WorkerTotals& earlier);
 };
 
@@ -64,7 +69,7 @@ struct PartialEpoch {
 
 // Sums over all nodes and workers of the job.
 struct RunTotals {
-  uint64_t samples = 0;
+  uint64_t samples = 0;  // training examples that were processed
   double cpu_seconds = 0;
   TimeSpent time;
   double ns_per_example = 0;  // typical computing time of a worker for one example
@@ -76,7 +81,7 @@ struct RunTotals {
   bool ended_early = false;
   PartialEpoch beyond;  // the work after the last complete epoch
   WorkerStats tables;
-  DelayHistogram delays;                   // of steps, under model averaging
+  DelayHistogram delays;                   // as in WorkerTotals
   std::map<std::string, uint64_t> rounds;  // averaging rounds on the first node, by why they ended
 };
 
@@ -99,7 +104,8 @@ struct ResumedFrom {
 };
 
 struct Summary {
-  // `sync` is the synchronisation scheme. `world` is "net" for a real run, "sim" for a simulation.
+  // `job` and `model` are names. `sync` is the method by which workers synchronise the model, such
+  // as "ssp(3)". `world` is "net" for a real run, "sim" for a simulation.
   std::string job, model, sync, world = "net";
   uint64_t seed = 0;
   uint32_t nodes = 1;
@@ -110,7 +116,8 @@ struct Summary {
   uint64_t membership_changes = 0;
   std::vector<std::string> table_names;  // in order of TableId
   std::vector<EpochRecord> epochs;
-  bool averages_programs_memory = false;  // the replicas were arrays of the user's program
+  // The averaged replicas were arrays in the user's training program, and not in Hemiola's memory.
+  bool averages_programs_memory = false;
   // The epoch with the best model, if that model was kept instead of the last; otherwise 0.
   uint32_t kept = 0;
   // The data that the metrics refer to, such as "9.9 k held-out ratings".
@@ -127,13 +134,15 @@ struct Summary {
   double final_loss() const;
   // The metrics of the delivered model. If it was not evaluated, the latest ones before it.
   std::vector<Metric> final_metrics() const;
-  // The workers trained replicas of the model that were averaged, not rows in shared tables.
+  // Whether the workers trained replicas of the model that were averaged, rather than shared tables
+  // on a parameter server.
   bool has_replicas() const;
   // Replicas that failed with their nodes. What they had learnt since their last exchange is lost.
   uint32_t replicas_lost() const;
 };
 
-// The event for the end of a run. `folder` is empty if users should not be pointed to it.
+// The event that tells the user and other listeners that a run has ended. `folder` is empty if
+// users should not be pointed to it.
 RunFinished run_finished(Summary summary, std::string folder);
 
 std::string to_json(const Summary& summary);         // indented

@@ -13,22 +13,24 @@ namespace hemiola {
 // The line that a terminal redraws during an epoch.
 std::string live_line(const LiveState& state);
 
-// The line that a terminal redraws during a long phase of input or output, of which `done` bytes
-// are complete.
+// The line that a terminal redraws while the data are loaded or the model is saved. That activity
+// has processed `done` bytes in `seconds` so far.
 std::string activity_line(const ActivityStarted& activity, uint64_t done, double seconds);
 
 // Drops fields from the end of the line until it is shorter than `columns`, because a line that
 // wraps cannot be redrawn.
 std::string fitted(std::string line, size_t columns);
 
-// `epochs` is the planned number, or 0 if it is not known in advance.
+// The line for a finished epoch. `epochs` is the planned number of epochs, or 0 if it is not known
+// in advance.
 std::string epoch_line(const EpochRecord& epoch, uint32_t epochs);
 
-// The last lines of a run. They give the model's name, the epochs, the loss, the metrics and the
-// folder, as far as the run has them.
+// The last lines of a run, made from its final results (`summary`). They give the model's name, the
+// epochs, the loss, the metrics and the output folder, as far as the run has them.
 std::string result_lines(const Summary& summary, const std::string& folder);
 
-// What has limited the run, and where its report is.
+// The lines that say what has limited the run's speed, such as a slow node, and where its HTML
+// report has been written.
 std::string report_lines(const ReportWritten& report);
 
 }  // namespace hemiola

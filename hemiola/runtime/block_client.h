@@ -1,16 +1,20 @@
 // The worker's side of the block scheduler: it asks for blocks, the parts into which the training
 // data are divided, and reports those that are done.
 //
-// A request is a round trip to the leader, the node that runs the scheduler. To hide it, a worker
-// whose blocks are short asks for several at once, and sends its next request while it still works.
-// A finished block is reported with a later request, as soon as its updates are on two nodes; until
-// then the leader would assign it again after a failure.
+// A request is a round trip to the leader, the node that runs the scheduler. To hide its latency, a
+// worker whose blocks take little time asks for several at once, and sends its next request while
+// it still works. A finished block is reported with a later request, as soon as its updates of the
+// model are backed up on a second node; until then the leader would assign it again after a
+// failure.
 //
-// Blocks are normally processed in the order in which they were assigned. But in a large job with
-// rotated tables, a worker takes those whose partition it can get (table/rotation/reservations.h).
+// Blocks are normally processed in the order in which they were assigned. The exception is a large
+// job whose blocks form a grid, as in matrix factorisation. All blocks in one *column* of the grid
+// update the same *partition*, a group of parameter rows that moves to the node that needs it. A
+// worker then reserves a column, and takes the blocks of whichever column it gets first
+// (table/rotation/reservations.h).
 //
-// A *pass* is one loop over all blocks (operations.h). A *generation* is the time between two
-// changes of the set of nodes (generation.h).
+// A *pass* is one loop over all blocks (operations.h), and its *plan* is the list of these blocks.
+// A *generation* is the time between two changes of the set of nodes (generation.h).
 #pragma once
 
 #include <deque>
@@ -36,7 +40,7 @@ struct FinishedBlock {
 using FinishedBlocks = std::deque<FinishedBlock>;
 
 // Whether the workers should reserve the partitions of the plan's columns themselves, instead of
-// leaving it to the scheduler to keep them apart.
+// relying on the scheduler to keep two workers from using the same column at once.
 bool should_reserve_columns(const BlockPlan& plan, const TableSet& tables);
 
 // Thread safety: belongs to one worker, in one generation.
@@ -63,20 +67,23 @@ class BlockClient {
   // `finished` must outlive the pass. The caller appends to it, and this class removes from it.
   void open(Pass pass, FinishedBlocks& finished);
   bool is_open(uint32_t pass) const { return finished_ && pass_.number == pass; }
-  // The next block, or nullopt if the scheduler has no more for this worker. The caller fills in
-  // Work::epoch.
+  // The next block, or nullopt if the scheduler has no more for this worker. The caller must set
+  // the field `epoch` of the result.
   std::optional<Work> next();
   // Sends a request without waiting for its answer.
   void request();
   // Adapts the size of requests after a block that took the time `took`, of which the worker
-  // computed for `busy`. `merges` says that the node's workers share one copy of the model, as
-  // under the synchronisation scheme "merge". `place` has the numbers of nodes and workers.
+  // computed for `busy`. `has_examples` is false if that block was empty. `merges` says that the
+  // node's workers share one copy of the model, whose changes are combined with those of other
+  // nodes from time to time (the synchronisation scheme "merge"). `place` has the numbers of nodes
+  // and workers.
   void adapt(Duration took, Duration busy, bool has_examples, const Place& place, bool merges);
-  // Waits until the updates of all finished blocks are backed up, and returns these blocks for
-  // closing the pass.
+  // Waits until the updates of all finished blocks are backed up, and returns these blocks, which
+  // the caller reports when it ends the pass.
   std::vector<BlockDone> all_finished();
 
-  // Returns whether the scheduler has withheld a block from this worker since the last call.
+  // Returns whether the scheduler has, since the last call, refused to give this worker a block
+  // although some remain. It does that to pause for a checkpoint or to stop the job.
   bool take_was_refused() { return std::exchange(was_refused_, false); }
 
   // Blocks that workers were working on, or had not reported, when the generation began. They
@@ -89,9 +96,10 @@ class BlockClient {
  private:
   void receive();
   std::optional<Work> next_in_order();
-  // These implement next() under BlockPlan::workers_reserve_columns.
+  // These implement next() if workers reserve columns (BlockPlan::workers_reserve_columns).
   std::optional<Work> next_in_reserved_column();
-  // Waits for the column of any block early in the queue, and moves its blocks to the front.
+  // Asks for the first few columns in the queue, waits until it gets one of them, and moves that
+  // column's blocks to the front.
   void reserve_column();
   Key column_of(uint32_t block) const;
 
@@ -100,13 +108,13 @@ class BlockClient {
   Duration& idle_;
   Pass pass_;
   FinishedBlocks* finished_ = nullptr;
-  NextBlock call_;
+  NextBlock call_;  // the current request and its answer
   bool in_flight_ = false;
   size_t reported_ = 0;              // finished blocks in the request that is in flight
   std::deque<uint32_t> queue_;       // assigned to this worker, and not begun
   size_t last_answer_ = 0;           // blocks in the last answer; 0: the scheduler has no more
   size_t blocks_in_column_ = 0;      // at the front of the queue, whose column this worker holds
-  uint32_t first_column_group_ = 0;  // of the plan
+  uint32_t first_column_group_ = 0;  // the lowest number of a column in the plan
   bool blocks_are_short_ = false;
   uint32_t batch_ = 1;  // blocks in a request
   bool was_refused_ = false;

@@ -1,17 +1,17 @@
 // Implements the loops over blocks that the user's training program (below: the program) calls:
 // Run::blocks(), for_each_block() and evaluate(). In such a loop each worker asks the scheduler,
-// which runs on the leader node, for blocks (parts of the data) until every block of the BlockPlan
-// is done. The whole loop is one *pass*, that is, one entry of the progress log, the job's record
-// of completed work (operations.h).
+// which runs on the leader node, for blocks (parts of the data) until every block of the *plan*
+// (BlockPlan, the list of the loop's blocks) is done. The whole loop is one *pass*, that is, one
+// entry of the progress log, the job's record of completed work (operations.h).
 //
 // When a node fails, leaves or joins, a new *generation* begins (generation.h). Each call of the
-// program into the engine runs as an *attempt*, which is aborted if that happens meanwhile
-// (worker_slot.h). What that means for a loop depends on which of the API's two levels of access it
-// uses:
+// program into the engine (Hemiola's library) runs as an *attempt*, which is aborted if that
+// happens meanwhile (worker_slot.h). What that means for a loop depends on which of the API's two
+// levels of access it uses:
 //
-// At the zero-copy level, for_each_block() and evaluate(), the program holds pointers into the
-// engine. The whole loop is therefore one long attempt. It is aborted, and the scheduler assigns
-// all blocks again that were not reported as done.
+// At the zero-copy level, for_each_block() and evaluate(), the program holds pointers to the
+// engine's own rows of the parameter matrices (*tables*). The whole loop is therefore one long
+// attempt. It is aborted, and the scheduler reassigns all blocks that were not reported as done.
 //
 // At the copying level, blocks(), the loop's body works on copies of rows. It runs between attempts
 // and cannot be aborted. So at the start of a generation the workers tell each other which blocks
@@ -33,10 +33,16 @@ namespace hemiola::runtime {
 std::optional<WorkerId> first_unequal_worker(std::span<const double> hashes);
 
 // Thread safety: the thread of the user's program makes all calls except begin_generation(), which
-// the engine's thread for this worker makes. They need no lock, because the program changes the
-// fields that both use only within attempts, and no attempt runs during begin_generation().
+// is called by a second thread that the engine runs for this worker. They need no lock, because the
+// program changes the fields that both use only within attempts, and no attempt runs during
+// begin_generation().
 class BlockLoops {
  public:
+  // `declared` has the tables that the program has declared, `slot` runs its attempts, and
+  // `position` says how far it has come. `rows` copies rows in and out at the copying level, and
+  // `replicas` has the program's own copies of the model, if workers average those. `operations`
+  // records passes in the progress log, `files` writes checkpoints and results, and `expiry`
+  // removes rows that have not been updated for a long time.
   BlockLoops(const EngineConfig& config, const Declarations& declared, WorkerSlot& slot,
              ProgramPosition& position, RowCopies& rows, ProgramReplicas& replicas,
              Operations& operations, RunFiles& files, ExpirySchedule& expiry)
@@ -51,7 +57,9 @@ class BlockLoops {
         expiry_(expiry) {}
 
   // Every worker of the job calls it at the start of a generation, before its program may make an
-  // attempt in it. This is where the workers tell each other which blocks they hold.
+  // attempt in it. This is where the workers tell each other which blocks they hold, that is, are
+  // working on or have not reported yet. A WorkerGeneration is the worker's connection to the job
+  // during one generation.
   void begin_generation(WorkerGeneration& generation);
 
   // The copying level. open_examples() begins a loop over `count` examples in blocks of `size`.
@@ -60,12 +68,13 @@ class BlockLoops {
   void open_examples(size_t count, size_t size, Purpose purpose);
   std::optional<Examples> next_examples();
 
-  // The zero-copy level.
+  // The zero-copy level. partition() returns the group of a table's rows that `block` uses.
   void for_each_block(const BlockPlan& plan, const std::function<void(Block&)>& body);
   PartitionRows partition(const Block& block, TableId table);
   std::vector<Metric> evaluate(const Evaluation& evaluation);
 
-  // Adds `value` to the loop's sum number `which`, as Run::add() does.
+  // Adds `value` to the loop's sum number `which`, for example to the loss, as Run::add() does.
+  // After the loop, totals() has these sums over the blocks of all workers.
   void add(double value, size_t which);
   // Ends a training step. If `examples` is 0, it counts all examples of the current block.
   void step(size_t examples);
@@ -76,22 +85,26 @@ class BlockLoops {
 
   // The block that the program is working on.
   struct InHand {
-    Work work;
+    Work work;  // its number and epoch, and the worker's next block
     Instant began;
-    Duration blocked_before;  // how long the worker had been blocked when the block began
-    bool timed = true;        // false if it began in an earlier generation, so its time is unknown
+    // The worker's total time spent waiting, up to the moment at which the block began.
+    Duration blocked_before;
+    bool timed = true;  // false if it began in an earlier generation, so its time is unknown
   };
 
   void open(Kind kind, BlockPlan plan, Purpose purpose);
   void open_pass(WorkerGeneration& generation);
   std::shared_ptr<const BlockPlan> plan_for(WorkerGeneration& generation) const;
-  // Restarts the pass if the run was resumed in it with data that are cut into different blocks.
+  // Restarts the pass if the run has resumed from a checkpoint in the middle of it, and the data
+  // are now cut into different blocks.
   void discard_blocks_of_other_plan(WorkerGeneration& generation);
-  // Returns false, with the loop ended, when all blocks are done.
+  // Gets the next block into in_hand_. When all blocks are done, it ends the loop and returns
+  // false.
   bool take_block(WorkerGeneration& generation);
   std::optional<Work> ask_for_block(WorkerGeneration& generation);
   void finish_block(WorkerGeneration& generation, double examples);
-  // Tries to record the pass as complete, with all workers. Returns nothing if it stays open.
+  // Tries, together with all other workers, to record the pass as complete. Returns nothing if that
+  // is not possible yet.
   std::optional<PassTotals> try_to_close(WorkerGeneration& generation);
   void end_loop(WorkerGeneration& generation, const PassTotals& totals);
   void share_held_blocks(WorkerGeneration& generation);
@@ -118,8 +131,8 @@ class BlockLoops {
   std::optional<InHand> in_hand_;
   bool stepped_in_block_ = false;
   std::vector<double> added_;  // the sums of add() in the current block
-  FinishedBlocks finished_;
-  bool trains_ = false;  // some worker has changed a row in this loop
+  FinishedBlocks finished_;    // finished here, but not yet confirmed by the leader
+  bool trains_ = false;        // some worker has changed a row in this loop
   Instant pass_opened_;
   Totals own_totals_;  // of this worker's blocks, for the progress display
   Totals totals_;

@@ -1,9 +1,14 @@
 // Resuming from a checkpoint: how much of it a job can use, and how it gets into the node's state.
 //
-// The numbers of nodes and workers, the synchronisation scheme and even the rows of the parameter
-// tables may differ from those of the run that wrote the checkpoint. The parameters are always
-// restored. What a scheme keeps in addition, such as momentum and error-feedback residuals, is
-// restored only if it still has its meaning.
+// A model consists of *tables*, which are matrices of parameters. The *scheme* is the method by
+// which the workers synchronise it. Either the tables are spread over the nodes, as on a parameter
+// server, or, under an *averaging scheme*, each worker trains a *replica* (a complete copy of the
+// model) and the replicas are averaged.
+//
+// The numbers of nodes and workers, the scheme and even the rows of the tables may differ from
+// those of the run that wrote the checkpoint. The parameters are always restored. What a scheme
+// keeps in addition, such as momentum and error-feedback residuals, is restored only if the scheme,
+// its settings and the numbers of nodes and workers still fit it.
 #pragma once
 
 #include <memory>
@@ -18,19 +23,19 @@
 
 namespace hemiola::runtime {
 
-// How much of the checkpoint is restored. Under an averaging scheme, each worker trains a
-// *replica*, a complete copy of the model.
+// How much of the checkpoint is restored.
 enum class Resuming : uint8_t {
   all,       // the state of every worker
-  replicas,  // averaging schemes: the replicas and the momentum, but no other state
-  model,     // averaging schemes: every replica starts from the mean
+  replicas,  // averaging schemes: the replicas and the scheme's momentum, but no other state
+  model,     // averaging schemes: every replica starts from the mean of the saved replicas
 };
 struct ResumePlan {
   Resuming what = Resuming::all;
-  std::string text;  // for people: what is restored, and why not all
+  std::string text;  // a message for the user: what is restored, and why not all
 };
-// `manifest` is the checkpoint's description of its contents. `borrows_replicas` says that the
-// replicas are *borrowed*: they are arrays that the user's program owns.
+// Decides how much to restore. `manifest` is the checkpoint's description of its contents, and
+// `config` has the settings of the resuming job. `borrows_replicas` says that the replicas are
+// *borrowed*: they are arrays that the user's program owns, and that Hemiola averages in place.
 ResumePlan resume_plan(const Manifest& manifest, const EngineConfig& config,
                        bool borrows_replicas = false);
 
@@ -38,7 +43,9 @@ ResumePlan resume_plan(const Manifest& manifest, const EngineConfig& config,
 struct Resumed {
   CheckpointReader checkpoint;
   ResumePlan plan;
-  std::string text;  // for people: what has changed in the data, and what follows; may be empty
+  // A message for the user on how the training data differ from the checkpoint's, and what that
+  // means for the run. It may be empty.
+  std::string text;
 
   // The record of the work that was finished when the checkpoint was taken.
   const ProgressLog& log() const { return *checkpoint.manifest().progress_log; }
@@ -49,13 +56,14 @@ std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config,
                                                const std::string& path);
 
 // Every node calls one of these. With a parameter server, it calls restore_tables() before it
-// starts the protocol of the tables. Under an averaging scheme, it calls restore_replicas() after
-// it has created `machine`.
+// begins to exchange rows with other nodes. Under an averaging scheme, it calls restore_replicas()
+// after it has created `machine`, the state machine that does the averaging.
 void restore_tables(const CheckpointReader& checkpoint, TableSet& tables);
 void restore_replicas(const CheckpointReader& checkpoint, Resuming what, ReplicaSet& replicas,
                       AverageStateMachine& machine);
 
-// Fills a worker's borrowed arrays (program_replicas.h). The checkpoint stores each as a table.
+// Fills the arrays that are a worker's borrowed replicas (program_replicas.h). The checkpoint
+// stores each as a table.
 void restore_borrowed(const CheckpointReader& checkpoint, const Declarations& declared);
 
 }  // namespace hemiola::runtime

@@ -2,6 +2,13 @@
 // samplers of random keys, its hooks (maintenance functions that run while nobody trains), and a
 // description of its model. A node builds its state machines from the declarations of its first
 // worker.
+//
+// A *table* is a matrix of parameters that Hemiola stores, and a *push* is an update to its rows. A
+// *replica* is a worker's complete copy of a model. The *scheme* is the method by which workers
+// synchronise: either they share tables on a parameter server, or an *averaging scheme* averages
+// their replicas. Such a scheme *borrows* a replica if it works directly on the program's array.
+// *Exact steps* are synchronous steps that all nodes compute together, with a result that does not
+// depend on the number of nodes (step_loops.h).
 #pragma once
 
 #include <functional>
@@ -20,26 +27,28 @@
 namespace hemiola::runtime {
 
 struct DeclaredTable {
-  TableSpec spec;
-  TableDetails details = {};
+  TableSpec spec;             // its name, size, initial values and optimizer
+  TableDetails details = {};  // what its rows stand for, and how they are grouped
   // The floats of a row that the program sees. The rest of spec.row_length are the state of the
-  // table's optimizer, or the *stamps* by which an *exact* table applies each push only once even
-  // if work is repeated after a failure (row_copies.h). With `growth`, the last
-  // float is the growth column (table/store/row_format.h).
+  // table's optimizer, or the *stamps* of an `exact` table (row_copies.h). With `growth`, the last
+  // float of a row is the bookkeeping for those limits (table/store/row_format.h).
   uint32_t length = 0;
+  // The table applies each push only once, even if work is repeated after a failure. For that its
+  // rows carry stamps, which are numbers that identify the work that they already include.
   bool exact = false;
+  // After how many pushes a row is created, and after how many steps without one it may be removed.
   GrowthLimits growth = {};
   std::shared_ptr<const std::vector<float>> initial_values = {};  // spec.init may point into them
 };
 
-// A dense model in the program's own memory.
+// A replica that the program keeps as an array of floats in its own memory.
 struct DeclaredReplica {
   AveragedValues memory;
   std::optional<TableId> table;  // stores the replica in rows; none for a model of exact steps
 };
 
 struct DeclaredHook {
-  Hook::When when{};
+  Hook::When when{};    // at a start or restart, after an epoch, or before saving
   uint32_t rounds = 0;  // how often it runs in a row; each round sees the previous one's changes
   std::function<void(const Hook&, Parameters&)> action;
 };
@@ -52,18 +61,19 @@ class Declarations {
   // These throw Error for an impossible declaration, and after close().
   TableId add_table(const std::string& name, const TableShape& shape);
   TableId add_table(TableSpec spec, TableDetails details);
-  // Returns the table in which the replica is trained, unless the scheme borrows its memory.
+  // Returns the table in which the replica is trained, or nothing if the scheme borrows its memory.
+  // The last `statistics` values are not trained by gradients, like the running variance of batch
+  // normalisation.
   std::optional<TableId> add_replica(const std::string& name, std::span<float> values,
                                      size_t statistics);
   uint32_t add_sampler(SamplerSpec spec);
   void add_hook(DeclaredHook hook);
-  // Exact steps are steps that all nodes compute together, with a result that does not depend on
-  // the number of nodes (step_loops.h).
+  // Declares a model that is trained in exact steps.
   void add_exact_steps(const ExactModel& model);
   void describe(Description description);
   // Throws Error, which names `what`, after close().
   void require_open(const std::string& what) const;
-  // Ends the declarations, because the program has made its first call that needs the job.
+  // Ends the declarations, because the program has made its first call that needs the running job.
   void close();
 
   const std::vector<DeclaredTable>& tables() const { return tables_; }
@@ -75,7 +85,7 @@ class Declarations {
   // A hash of the argument of add_exact_steps().
   uint64_t digest_of_exact_model() const { return digest_of_exact_model_; }
   const Description& description() const { return description_; }
-  // What all workers must agree on, as lines "key = value".
+  // The declarations that must be the same in all workers, as lines "key = value".
   const std::string& text() const { return text_; }
 
   std::vector<TableSpec> specs() const;
@@ -89,21 +99,22 @@ class Declarations {
   // Whether a part of the model is trained on the parameter server. If not, the node's tables serve
   // only for barriers and for saving.
   bool trains_tables() const;
-  uint64_t averaged_values() const;  // the floats of a worker that an averaging scheme applies to
-  // The floats that are averaged or summed as a whole: those above, or the tensors of exact steps.
+  uint64_t averaged_values() const;  // how many floats of each worker are averaged
+  // The floats that are averaged or summed as a whole: averaged_values(), or the tensors that exact
+  // steps sum.
   uint64_t dense_values() const;
-  bool is_replica(const DeclaredTable& table) const;  // it only stores a borrowed replica
+  bool is_replica(const DeclaredTable& table) const;  // the table only stores a borrowed replica
   uint32_t copies_of_rows() const;                    // the number of nodes that store each row
   bool has_stamps() const;
-  bool expires_rows() const;  // some table has TableShape::expire_after
-  // Whether partitions (groups of rows) move to the node that needs them. The engine then stores
-  // each whole partition as one row.
+  bool expires_rows() const;  // some table removes rows that are no longer updated
+  // Whether partitions (groups of rows) move to the node that needs them. Each whole partition is
+  // then stored as one row.
   bool rotates() const;
 
   // The options of the node's tables. Throws Error if a setting names a table that does not exist.
   std::vector<TableOptions> table_options() const;
-  // The node's replicas (complete copies of the model, which are averaged); nullptr if the
-  // synchronisation scheme shares rows of tables instead. `memory` has borrowed_memory() of each of
+  // Creates the node's replicas, or returns nullptr if the scheme does not average. `place` gives
+  // the node's rank and the numbers of nodes and workers. `memory` has borrowed_memory() of each of
   // the node's workers.
   std::unique_ptr<ReplicaSet> make_replicas(const Place& place,
                                             std::vector<BorrowedMemory> memory) const;
@@ -113,7 +124,8 @@ class Declarations {
 
  private:
   TableId add(DeclaredTable table);
-  // Under "merge" the workers of a node share one replica, which cannot be in their own memory.
+  // All averaging schemes can borrow, except for "merge", a variant of local SGD in which the
+  // workers of a node share one replica. That cannot be in each worker's own memory.
   bool scheme_can_borrow() const {
     return config_.sync.averages() && !config_.sync.average.rule.merges();
   }

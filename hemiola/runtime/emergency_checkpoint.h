@@ -1,9 +1,11 @@
-// Saves the job's state when it cannot continue and no ordinary checkpoint can be agreed on.
+// Saves the job's state when the job cannot continue and its nodes cannot agree on an ordinary
+// checkpoint.
 //
 // That happens when nodes and the membership store (the service that records which nodes are in the
-// job) are lost together: the surviving nodes may not form a new membership, but between them they
-// still have every row of the model's parameter tables, or its backup. Each writes what it has into
-// a file of its own, and the one with the lowest rank combines these files into a checkpoint.
+// job) are lost together: without the store, the surviving nodes are not allowed to continue as a
+// smaller job, but between them they still have every row of the model's parameter tables, or its
+// backup. Each writes what it has into a file of its own, and the one with the lowest rank combines
+// these files into a checkpoint.
 //
 // The job may still recover, so the files are written in the background. Small tables are copied
 // for that. Large ones are read in place, and their file is abandoned if the job continues.
@@ -19,18 +21,22 @@
 
 namespace hemiola::runtime {
 
-// The node's event loop makes all calls. The destructor waits for the files.
+// Only the node's event loop calls these methods. The destructor waits until the files are written.
 class EmergencyCheckpoints {
  public:
-  // `generation` is the node's state under its last membership (generation.h). `blocked` describes
-  // why the job cannot continue, and `declared` has the tables that the training code has declared.
-  // REQUIRES: generation.checkpoints is set.
+  // Starts to write this node's file. `generation` holds the node's tables and other state for one
+  // *generation*, the time between two changes of the set of nodes (generation.h). `blocked`
+  // describes why the job cannot continue, and `declared` has the tables that the training code has
+  // declared. Success or failure is logged to `events`. REQUIRES: the job writes checkpoints
+  // (generation.checkpoints is set).
   void write(BlockedJob blocked, const NodeGeneration& generation, const Declarations& declared,
              EventStream& events);
-  // Returns when the tables are no longer read. Call it before a generation ends.
+  // Cancels the writes that read tables in place, and returns when they have stopped reading. Call
+  // it before a generation ends.
   void release_tables();
 
  private:
+  // Lets release_tables() stop a background write and wait for it.
   struct TableUse {
     std::atomic<bool> cancelled;
     std::mutex mutex;  // held while the tables are read
@@ -38,7 +44,7 @@ class EmergencyCheckpoints {
 
   // Shared by the writes that read this generation's tables in place.
   std::shared_ptr<TableUse> in_place_ = std::make_shared<TableUse>();
-  Background writer_{0, 0};
+  Background writer_{0, 0};  // the thread that writes; the zeros say that it needs no buffers
 };
 
 }  // namespace hemiola::runtime

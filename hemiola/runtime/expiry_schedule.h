@@ -1,10 +1,12 @@
-// Decides when the rows of tables with TableShape::expire_after are checked for expiry.
+// Decides when the model's parameter tables are checked for expired rows. A row expires when it has
+// not been updated for the number of steps that its table sets in TableShape::expire_after.
 //
-// Removing a row moves others in memory, and must reach the backups and the caches. That is simple
-// while nobody trains, so it is done only in collective operations. There the workers also agree on
-// the job's count of steps: each has counted its own since the last operation, and all take the
-// largest number. A table is checked when that count has passed a multiple of a quarter of
-// `expire_after`, because a check visits every row and renews the table's backups.
+// Removing a row moves other rows in memory, and the row must also be removed from the backups and
+// caches on other nodes. That is simple while nobody trains, so it is done only in collective
+// operations, which are calls that all workers make together, such as a barrier. There the workers
+// also agree on the job's count of steps: each has counted its own since the last such operation,
+// and all take the largest number. A table is checked when that count has passed a multiple of a
+// quarter of `expire_after`, because a check visits every row and sends the table's backups anew.
 //
 // The count may fall behind, as in a run that resumes in the middle of an epoch, but it never
 // advances without a step. So rows may expire late, but not early (table/owner/row_expiry.h).
@@ -17,20 +19,22 @@
 
 namespace hemiola::runtime {
 
-// Thread safety: belongs to the thread that runs one worker's program.
+// Thread safety: belongs to the thread that runs one worker's training code.
 class ExpirySchedule {
  public:
+  // `declared` lists the tables that the training code has declared.
   explicit ExpirySchedule(const Declarations& declared) : declared_(declared) {}
 
   void count_step() { ++progress.steps; }
-  // All workers call it together. It sends no message if no table expires rows.
-  // REQUIRES: they have passed a barrier, and have not used a table since.
+  // Checks the tables that are due. All workers call it together. `generation` is this worker's
+  // connection to the job's current set of nodes. No message is sent if no table expires rows.
+  // REQUIRES: the workers have passed a barrier, and have not used a table since.
   void remove_expired_rows(WorkerGeneration& generation);
 
-  // It is part of the program's state.
+  // These counts are saved and restored together with the training code's own variables.
   struct Progress {
-    uint64_t steps = 0;
-    uint64_t steps_at_last_check = 0;
+    uint64_t steps = 0;                // the job's count of steps, as far as this worker knows it
+    uint64_t steps_at_last_check = 0;  // the value of `steps` when a table was last checked
   } progress;
 
  private:

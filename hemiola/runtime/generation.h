@@ -1,11 +1,11 @@
 // What a node and its workers have during one *generation*, the time between two changes of the
-// membership. The membership changes when a node fails, leaves or joins.
+// membership. The membership is the set of nodes, and changes when a node fails, leaves or joins.
 //
 // The protocols have no code for missing nodes. Instead, a change of the membership aborts every
-// pending call with JobEnded and replaces the node's tables and state machines. Everything that
-// points into them is collected here, and is built anew for the next generation. What must outlive
-// a generation is in ProgramPosition, which records how far a worker has come in the user's
-// training program.
+// call in which a worker waits, with the exception JobEnded. It also replaces the node's tables
+// (matrices of parameters) and state machines. Everything that points into them is collected here,
+// and is built anew for the next generation. What must outlive a generation is in ProgramPosition,
+// which records how far a worker has come in the user's training program.
 //
 // A *pass* is one collective operation, such as a loop over the data or a sum over all workers.
 // Each is an entry of the progress log, the job's record of completed work (operations.h).
@@ -42,7 +42,8 @@ class RunReport;
 // Whether the run's results are on disk, and if so whether it stopped early or did all its work.
 enum class Concluded : uint8_t { not_yet, early, whole };
 
-// A node's measurements outside of its workers. The summary has their sum over all nodes.
+// A node's measurements outside of its workers. The run's final report, summary.json, has their sum
+// over all nodes.
 struct NodeCounters {
   uint64_t bytes_sent = 0;
   uint64_t messages = 0;
@@ -50,10 +51,11 @@ struct NodeCounters {
 };
 
 // A copy of the records (times and metrics) of complete epochs, as the node's first worker has
-// them. An emergency checkpoint reads it from another thread.
+// them. Another thread reads it for an *emergency checkpoint*, which the nodes write when the job
+// cannot continue.
 class RecordArchive {
  public:
-  // `records` are all that are complete at the start of `pass`.
+  // `records` are those of all epochs that are complete at the start of `pass`.
   void update(std::span<const EpochRecord> records, uint32_t pass);
   std::vector<EpochRecord> complete_at(uint32_t pass);
 
@@ -63,20 +65,24 @@ class RecordArchive {
 };
 
 // What the workers of a node share. The model is in `tables`, in `replicas` (complete copies that
-// are averaged), or in the user's program, whose gradients `steps` sums (step_loops.h).
+// are averaged), or in the user's program. In the last case, either `steps` sums the program's
+// gradients over all nodes (step_loops.h), or the program lends its arrays to be averaged in place,
+// as `borrowed_replicas`.
 struct NodeGeneration {
   TableSet& tables;
-  // if set, these are trained, and the tables only get the model for saving
+  // If set, these are trained, and the model is copied into the tables only to be saved.
   ReplicaSet* replicas = nullptr;
   ReplicaSet* borrowed_replicas = nullptr;  // arrays of the program (program_replicas.h)
   steps::NodeSteps* steps = nullptr;  // if set, the program keeps the model, and has no tables
   uint64_t number = 0;                // of the generation
-  std::string folder = {};            // of the run
+  std::string folder = {};            // where the run's results are written
   uint32_t planned_workers = 1;       // the number of workers at the job's very first start
   StepCost cost = {};                 // simulated time and injected faults of each step
   std::function<NodeCounters()> counters = {};
-  bool is_recorded = false;            // the node has the state machine of record/state_machine.h
-  RunReport* report = nullptr;         // only on the leader
+  // The node collects measurements of how its workers spend their time, for the run's performance
+  // report (record/state_machine.h).
+  bool is_recorded = false;
+  RunReport* report = nullptr;         // reports the run's progress; only on the leader
   ModelSaver* saver = nullptr;         // set on all nodes or on none
   Checkpoints* checkpoints = nullptr;  // set on all nodes or on none
   RecordArchive* archive = nullptr;    // set with `checkpoints`
@@ -85,16 +91,19 @@ struct NodeGeneration {
   // Set only until the job has begun: the pass at which it starts, which is 0 unless it resumes
   // from a checkpoint. This node's tables have the values of that moment.
   std::optional<uint32_t> first_pass = {};
-  uint32_t first_epoch = 0;                  // the same as a number of complete epochs
+  // The number of epochs that were complete at that start.
+  uint32_t first_epoch = 0;
   Concluded concluded = Concluded::not_yet;  // written by the node's first worker
-  std::vector<WorkerTotals> earlier = {};    // by local worker: the totals of earlier generations
-  std::atomic<uint64_t> examples_done{0};    // by this node's workers
+  // For each worker of this node, its times and counters in earlier generations.
+  std::vector<WorkerTotals> earlier = {};
+  std::atomic<uint64_t> examples_done{0};  // by this node's workers
 };
 
-// One worker's connection to the job. Thread safety: used by one thread at a time, which its
-// WorkerSlot ensures (worker_slot.h).
+// One worker's connection to the job. Thread safety: used by one thread at a time. A WorkerSlot
+// ensures that when it lends this object to the program's thread (worker_slot.h).
 class WorkerGeneration {
  public:
+  // `declared` lists the tables and replicas that the program has declared.
   WorkerGeneration(WorkerPort& worker_port, NodeGeneration& its_node, const Declarations& declared,
                    const ProgramPosition& position, MeteredWorker& its_meter);
 
@@ -122,14 +131,16 @@ class WorkerGeneration {
     return [this](std::vector<double> values) { return sum(std::move(values)); };
   }
   // A sum that also closes the current pass and records its result in the progress log. Returns
-  // nothing if the pass stays open, because the scheduler has withheld blocks of data in order to
-  // pause or to stop.
+  // nothing if the pass stays open, because the scheduler has left blocks (parts of the data)
+  // unassigned, in order to pause for a checkpoint or to stop the job. `done` are the blocks that
+  // this worker has finished and not reported yet.
   std::optional<PassTotals> close_pass(std::vector<double> values, std::vector<BlockDone> done);
-  // Keeps the leader from beginning a generation only to rebalance the tables, which would
-  // interrupt the saving of results. Calls may be nested.
+  // Keeps the leader from beginning a generation only to spread the rows of the tables evenly over
+  // the nodes, which would interrupt the saving of results. Calls may be nested.
   void defer_rebalancing();
   void allow_rebalancing();
-  // Asks the job to stop if this node is short of memory. It is cheap enough for every block.
+  // Asks the job to stop if this node is short of memory. It is cheap enough to call for every
+  // block.
   void watch_memory();
   // The job was asked to stop. All workers learn this from the same sum.
   bool stopping() const { return reduce_.shutting_down; }
@@ -145,32 +156,38 @@ class WorkerGeneration {
   Duration blocked() const { return state->stalled() + state->waited() + averaging.waited; }
   double seconds_since_begin() { return (port.now() - began_).seconds(); }
 
-  WorkerPort& port;  // the worker's clock, and its way to call the node's state machines
+  WorkerPort& port;  // tells the time, and passes the worker's calls to the node's state machines
   NodeGeneration& node;
-  MeteredWorker& meter;  // for the record of the run
+  MeteredWorker& meter;  // measures how the worker spends its time, for the performance report
   std::function<void(size_t examples)> after_step;
   const std::unique_ptr<SharedState> state;  // the worker's access to the model
-  StepCharges charges;  // injected costs for the micro-batches of `steps`; `state` has its own
+  // Applies NodeGeneration::cost to each micro-batch if NodeGeneration::steps is set. `state`
+  // applies it to its own steps.
+  StepCharges charges;
   Duration idle, evaluating;  // time spent without work, and in evaluations
   BlockClient blocks;         // asks the scheduler for blocks (parts of the data)
 
-  // Of replicas that are borrowed from the program (program_replicas.h).
+  // The state and statistics of averaging NodeGeneration::borrowed_replicas.
   struct Averaging {
-    bool is_running = false;  // the scheme is suspended until the first mean of a generation
-    Duration waited;
-    DelayHistogram delays;
-    std::map<std::string, uint64_t> rounds;
+    // Exchanges between workers are suspended until the first mean over all workers in a
+    // generation.
+    bool is_running = false;
+    Duration waited;        // the time spent waiting for exchanges
+    DelayHistogram delays;  // how often others changed this worker's replica during a step
+    std::map<std::string, uint64_t> rounds;  // how many averaging rounds ended for each reason
   };
   Averaging averaging;
+  // Averages those replicas and copies them into their tables, before the model is saved.
   std::function<void()> prepare_saving_replicas;
 
   // The following are equal in all workers, which may therefore base collective work on them.
-  bool was_concluded = false;     // the results were published in an earlier generation
-  bool closed_last_pass = false;  // the previous pass was closed in this generation
-  bool model_is_evaluated = false;
-  bool has_final_checkpoint = false;
+  bool was_concluded = false;         // the run's results were written in an earlier generation
+  bool closed_last_pass = false;      // the previous pass was closed in this generation
+  bool model_is_evaluated = false;    // the model has not changed since its last evaluation
+  bool has_final_checkpoint = false;  // the latest checkpoint also serves as the last of the run
 
-  // A copy of the state at the start of a pass, for checkpoints within it (run_files.h).
+  // A copy of the state at the start of a pass, for checkpoints that are written during that pass
+  // (run_files.h).
   std::optional<Checkpoints::Contents> snapshot;
   uint32_t snapshot_pass = 0;
 

@@ -1,14 +1,17 @@
-// Keeps track of one worker's *local steps*. These use the same loops as exact steps (ExactSteps),
-// but a worker trains on its own share of the micro-batches, and does not wait for a sum of
-// gradients.
+// Keeps track of one worker's *local steps*, in which it trains its own copy of the model. The
+// batch of a step is divided into micro-batches, and the worker trains on its *share*, a range of
+// them. The training program has the same loops as for synchronous steps (ExactSteps), but does not
+// wait for a sum of all workers' gradients.
 //
 // StepLoops (step_loops.h) runs the loops over steps and micro-batches, and calls this class. The
-// leader plans the shares (steps/local_planner.h), and the averaging scheme exchanges the models
-// after the steps in which this worker has trained (program_replicas.h).
+// job's leader assigns the shares (steps/local_planner.h). After a step in which this worker has
+// trained, the configured method of averaging, such as local SGD or gossip, may exchange its copy
+// with those of other workers (program_replicas.h).
 //
 // No worker knows the totals of a whole step. So each keeps a *tally* of the examples that it has
-// trained on and of their loss. The next collective operation adds up the tallies, for the record
-// of the epoch.
+// trained on and of their loss. The next collective operation (a call that all workers make
+// together, such as a barrier) adds up the tallies, which gives the number of examples and the mean
+// loss that are reported for the epoch (EpochRecord).
 #pragma once
 
 #include <array>
@@ -27,22 +30,25 @@ namespace hemiola::runtime {
 // Thread safety: belongs to the thread that runs one worker's program (worker_slot.h).
 class LocalSteps {
  public:
-  // Begins a step with the share that `call` has returned.
+  // Begins a step with the share in `call`, the worker's completed request for its share.
   void begin(const steps::TakeShare& call);
-  // The next micro-batch of the share, if any. `upcoming` gets those that follow it.
+  // Returns the index of the share's next micro-batch, if any. `upcoming` gets the next few after
+  // it, which may belong to the next step.
   std::optional<uint32_t> next(std::vector<UpcomingMicroBatch>& upcoming);
   // Records the examples and the loss of a micro-batch that is finished.
   void add(const Contribution& contribution);
-  // Ends the step, and returns its outcome. If this worker has had no share, the values, such as
-  // the loss, are taken from `last`, the previous outcome.
+  // Ends the step, and returns its outcome: this worker's number of examples, and the means of the
+  // values that the program has reported, such as the loss. If its share was empty, these means are
+  // taken from `last`, the previous outcome.
   steps::StepOutcome end(const steps::StepOutcome& last);
   uint32_t micro_batches_of_step() const { return left_.total; }  // in all shares
   // Returns and clears the number of examples that this worker has trained on in the last step;
-  // nothing if it has had no share.
+  // nothing if its share was empty.
   std::optional<uint64_t> take_trained_examples() { return std::exchange(trained_, std::nullopt); }
 
   std::vector<double> tally() const { return {tally_.begin(), tally_.end()}; }
-  // `sums` are the tallies of all workers. `record` is null outside of an epoch.
+  // Adds `sums`, the sum of all workers' tallies, to `record`, and resets this worker's tally.
+  // `record` is null outside of an epoch.
   void settle_tally(std::span<const double> sums, EpochRecord* record);
 
  private:

@@ -1,4 +1,5 @@
-// Ends a job with advice before the kernel would kill it for lack of memory.
+// Ends a job before the kernel would kill it for lack of memory, and tells the user how many nodes
+// it needs.
 //
 // A model that is known to be too large is refused at the start. But tables (matrices of parameters
 // whose rows are spread over the nodes) also grow while a job runs. Sparse tables get a row for
@@ -7,8 +8,9 @@
 // with ErrorCode::out_of_memory (run_files.h).
 //
 // The rows of a node, with its backups of other nodes' rows, may take four fifths of its memory.
-// The rest is for the user's program, the cache of rows, messages, and the growth until all workers
-// have finished their current blocks of data.
+// The rest is for the user's program, cached copies of other nodes' rows, messages, and the rows
+// that are created while the job stops, because each worker first finishes the part of the data
+// that it was assigned.
 #pragma once
 
 #include <atomic>
@@ -25,16 +27,16 @@ namespace hemiola::runtime {
 
 // The bytes that this process may use: the physical memory, or the limit of its control group.
 uint64_t memory_of_machine();
-// The bytes that a node may use: cluster.memory_mb, or else memory_of_machine().
+// The bytes that a node may use: the setting cluster.memory_mb, or else memory_of_machine().
 uint64_t memory_limit(const EngineConfig& config);
 // The same if all nodes of the job share this machine and the limits of their parent process.
 uint64_t memory_limit_on_one_machine(const EngineConfig& config);
 
-// Throws Error if the synchronisation scheme needs more than `memory` bytes on each node for
-// replicas (complete copies of the model).
+// Throws Error if the configured method of synchronisation keeps replicas (complete copies of the
+// model) that need more than `memory` bytes on each node.
 void check_memory(const EngineConfig& config, std::span<const TableSpec> tables, uint64_t memory);
-// Throws Error, with the number of nodes that would do, if the job's nodes cannot hold the tables.
-// The size of a sparse table is taken from the checkpoint `resumed`, which may be null.
+// Throws Error, with the number of nodes that would be enough, if the job's nodes cannot hold the
+// tables. The size of a sparse table is taken from the checkpoint `resumed`, which may be null.
 void require_room_for_tables(const EngineConfig& config, std::span<const TableSpec> tables,
                              const Manifest* resumed, uint64_t memory);
 
@@ -57,27 +59,29 @@ struct TableLoad {
 // Decides whether one node is short of memory. Thread-safe.
 class MemoryWatch {
  public:
-  // The memory that the kernel can still give to this process, and the limit that this refers to.
+  // `bytes` is the memory that the kernel can still give to this process, out of `limit`, the total
+  // memory of the machine or control group.
   struct Free {
     uint64_t bytes = 0, limit = 0;
   };
   // The state of the machine or control group that is closest to its limit.
   static Free ask_kernel();
 
-  // `ask`, which may be null, is ask_kernel() or a substitute. It reveals how much memory the
-  // user's program and other processes take.
+  // `limit` is the number of bytes that the node may use. `ask`, which may be null, is ask_kernel()
+  // or a substitute. It reveals how much memory the user's program and other processes take.
   MemoryWatch(uint64_t limit, Free (*ask)());
 
   struct Rows {
     uint64_t bytes = 0;   // of the node's rows and backups
-    uint64_t coming = 0;  // that other nodes are about to send
+    uint64_t coming = 0;  // bytes of rows that other nodes are about to send
   };
   // Returns true once, when the node becomes short of memory. That happens only after its rows have
   // grown, so a job whose tables keep their size is never stopped.
   bool runs_short(Rows rows, uint32_t nodes, Instant now);
   bool is_short() const { return is_short_; }
   uint64_t limit() const { return limit_; }
-  // The bytes that the node's rows may take. It is lowered when the kernel has run short.
+  // The bytes that the node's rows may take. It is lowered when the kernel reports too little free
+  // memory.
   uint64_t room() const { return room_; }
 
  private:
@@ -88,7 +92,7 @@ class MemoryWatch {
   std::mutex mutex_;  // guards the following
   // The size of the rows in the first call of runs_short().
   std::optional<uint64_t> first_bytes_;
-  Instant next_ask_;
+  Instant next_ask_;  // when ask_ is to be called again
 };
 
 }  // namespace hemiola::runtime

@@ -1,8 +1,10 @@
 // Connects one worker to its meter (record/worker_meter.h), which measures how it spends its time.
 //
-// Whenever a worker blocks, it does so in its WorkerPort. So a wrapper of that port sees all
-// communication and waiting, under every scheme. The rest of the runtime only has to say when the
-// worker evaluates or saves. In a run that is not recorded, all of this does nothing.
+// Whenever a worker blocks, it does so in its WorkerPort, the interface through which it posts
+// requests (Calls) to its node and waits for them. So a wrapper of that port sees all communication
+// and waiting, however the workers synchronise. The rest of the runtime only has to say when the
+// worker evaluates or saves the model. The node's recorder collects the measurements for the run's
+// performance report. Without a recorder, all of this does nothing.
 #pragma once
 
 #include <functional>
@@ -16,17 +18,20 @@ namespace hemiola::runtime {
 // Thread safety: belongs to the thread that runs the user's training code for this worker.
 class MeteredWorker {
  public:
-  // `recorder` may be null, and must otherwise outlive this. `index` counts within the node. Each
-  // step is made to take `slowdown` times as long, which is an injected fault.
+  // `recorder` may be null, and must otherwise outlive this. `index` is the worker's number within
+  // its node. Each step is made to take `slowdown` times as long, which is an injected fault.
   MeteredWorker(record::NodeRecorder* recorder, size_t index, double slowdown)
       : recorder_(recorder),
         meter_(recorder ? &recorder->meter(index) : nullptr),
         slowdown_(slowdown) {}
 
-  // Returns the previous activity.
+  // Charges the worker's time from now on to `activity`, such as evaluating or saving. Returns the
+  // previous activity.
   record::Activity switch_to(record::Activity activity);
-  // A micro-batch of the job's step number `step` begins; that step has `in_step` of them.
+  // Reports that the worker begins a micro-batch of the job's step number `step`. That step has
+  // `in_step` micro-batches on all nodes together.
   void begin_micro_batch(uint64_t step, uint32_t in_step);
+  // Reports that the worker has trained on one block, a part of the data that was assigned to it.
   void count_block() const {
     if (meter_) meter_->count_block();
   }
@@ -50,9 +55,11 @@ class MeteredWorker {
    public:
     Port(WorkerPort& real, MeteredWorker& worker) : real_(real), worker_(worker) {}
 
-    // Only the calls between these two are measured, because the others come from another thread
-    // (worker_slot.h). `row_reads` returns the generation's totals so far. `has_keys` is false if
-    // tables are fetched by partition instead of by row, and then no rows are counted.
+    // Only the calls between start_measuring() and stop_measuring() are measured, because earlier
+    // and later ones come from another thread (worker_slot.h). `row_reads` returns how many rows of
+    // parameters the worker has read so far in this generation. `has_keys` is false if parameters
+    // move between nodes in whole groups of rows instead of row by row, and then no rows are
+    // counted.
     void start_measuring(std::function<record::ProcessUsage()> row_reads, bool has_keys);
     void stop_measuring() { is_measuring_ = false; }
 
@@ -65,17 +72,18 @@ class MeteredWorker {
     void note_step(size_t examples) override;
 
    private:
-    // Charges the time to one of the rows that the call has fetched, chosen at random.
+    // Charges the time `blocked` to one of the rows that the call has fetched, chosen at random, so
+    // that the report can name the rows that cause the most waiting.
     void blame_a_row(const Call& call, Duration blocked);
-    void slow_down();
+    void slow_down();  // sleeps to inject the slowdown
 
     WorkerPort& real_;
     MeteredWorker& worker_;
     bool is_measuring_ = false, has_keys_ = false;
     std::function<record::ProcessUsage()> row_reads_;
-    record::ProcessUsage reported_reads_;
-    Instant next_reads_;
-    Duration owed_sleep_;
+    record::ProcessUsage reported_reads_;  // the totals that the meter has already been given
+    Instant next_reads_;                   // when row_reads_ is to be called again
+    Duration owed_sleep_;                  // slowdown that is still too short to sleep for
     Random random_{1};
   };
 

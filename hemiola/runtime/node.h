@@ -2,13 +2,15 @@
 // is the *driver*, which provides the node's event loop, threads and network.
 //
 // A Node owns the workers, the state that they train (node_state.h), and the files that the node
-// writes. The *program* is the user's training code, and the *membership* is the current set of
-// nodes. A driver (real_node.h, simulated_node.h) uses it in four steps:
+// writes. The *program* is the user's training code, and the *engine* is this library. The
+// *membership* is the current set of nodes. A *run* is one execution of a job, and has a folder for
+// its checkpoints, model and reports. A driver (real_node.h, simulated_node.h) uses a Node in four
+// steps:
 //
-//   1. It starts the program in each worker. Driver::ready tells it when all have made their
-//      declarations of tables and model (declarations.h).
+//   1. It starts the program in each worker. Driver::ready tells it when all have declared
+//      their model and their tables of parameters (declarations.h).
 //   2. It calls attach(), after which the node makes its state machines for every membership.
-//   3. It runs serve() in each of its own workers, in every generation.
+//   3. In every generation it starts a thread for each worker, which runs serve().
 //   4. When the job is over it calls conclude() and close().
 //
 // A *generation* is the time between two changes of the membership (generation.h).
@@ -44,24 +46,31 @@ class Node {
  public:
   struct Driver {
     bool simulated = false;
-    // Called once, by the last worker to declare, or with the first failure before that.
+    // Called once: with null when the last worker has made its declarations, or with the first
+    // failure before that.
     std::function<void(const std::exception* failure)> ready;
-    std::function<void()> leave;  // asks that this node leave the job
-    std::function<NodeCounters()> counters;
-    // Set if the run is recorded (record/record.h). Node fills in its number and its workers.
+    std::function<void()> leave;             // asks that this node leave the job
+    std::function<NodeCounters()> counters;  // returns totals such as the bytes that were sent
+    // Set if the run is *recorded*, which means that measurements over time are collected for its
+    // HTML report (record/record.h). Node fills in its own id and its workers.
     std::optional<record::NodeRecorder::Options> recording = {};
     std::function<double()> unix_time = {};  // in seconds; not needed in a simulation
   };
 
   // How this node takes part in the run; the argument of attach().
   struct Attachment {
-    Flags flags;               // which run this is; the first membership may override it
+    // Says which run this is: its folder, its id, and the checkpoint to resume from. The first
+    // membership may override that.
+    Flags flags;
     bool comes_later = false;  // this node joins a job that has already begun
-    // Sends files to the machine of the leader (the coordinating node). nullptr: all run here.
+    // Sends files to the machine of the leader (the coordinating node). It is null if all nodes run
+    // on this machine.
     std::shared_ptr<SendingStore> sending_store = nullptr;
-    bool sees_run_folder = true;                // the run's folder is the same as on node 0
-    std::function<void()> before_summary = {};  // called before the run's summary is written
-    // Tables above this size are rebalanced while workers train. Tests lower it.
+    bool sees_run_folder = true;  // the run's folder is the same as on node 0
+    // Called before the run's results are written to summary.json.
+    std::function<void()> before_summary = {};
+    // After a change of the membership, the rows of a table above this size are redistributed among
+    // the nodes while workers train, and not while they wait. Tests lower it.
     size_t large_bytes = TableOptions{}.large_bytes;
     steps::Tuning steps = {};  // message sizes of synchronous training steps
   };
@@ -69,7 +78,9 @@ class Node {
   // `setup` must outlive it.
   Node(const NodeSetup& setup, NodeId self, Driver driver);
 
-  // Adds the state machine that records the run, if it is recorded. Call it before the first event.
+  // Adds the state machine that records the run, if it is recorded. Call it before the event loop
+  // handles its first event. With `sabotage`, tests switch on a deliberate defect in that state
+  // machine.
   void record_with(NodeCore& core, record::RecordSabotage sabotage = {});
   record::NodeRecorder* recorder() { return recorder_ ? &*recorder_ : nullptr; }
 
@@ -80,18 +91,22 @@ class Node {
   // Throws Error, for example if the checkpoint does not fit the declarations.
   void attach(NodeCore& core, ClusterStateMachine& cluster, Attachment attachment);
 
-  // Runs the engine's side of one worker (worker_slot.h) until the generation ends.
+  // Connects one worker's program, which has its own thread for the whole job, to the current
+  // generation, and returns when the generation ends (worker_slot.h). `port` is the worker's
+  // interface to the node's event loop.
   void serve(WorkerPort& port);
   // The node is cut off from the others and from the service that stores the membership, so it
-  // saves what it has.
+  // saves the part of the training state that it has. `blocked` describes the job at that moment.
   void write_emergency_checkpoint(BlockedJob blocked);
 
-  // Combines the end that the cluster has reported with what this node knows of the run's results.
-  // Once these are on disk, no later failure makes the run fail.
+  // Returns how the job has ended. It combines `over`, which the ClusterStateMachine has reported,
+  // with what this node knows of the run's results. Once the results are on disk, no later failure
+  // makes the run fail.
   JobOver outcome(JobOver over) const;
-  // Waits for the last checkpoint, and reports the run's result unless the job has done so.
+  // Waits for the last checkpoint, and reports the run's result unless that has been done already.
   void conclude(const JobOver& over);
-  // Makes every call of the programs throw, with ErrorCode::job_over if the job has finished.
+  // Makes every further call from the programs to the engine throw, with ErrorCode::job_over if the
+  // job has finished.
   void close(const JobOver& over);
 
  private:
@@ -99,7 +114,7 @@ class Node {
   void require_equal_declarations() const;
   // Sets up memory_, and refuses tables that cannot fit.
   void watch_memory();
-  // Joins the run's folder, which sets folder_.
+  // Starts to use the run's folder on this machine, and sets folder_.
   void enter_folder();
   // Opens the checkpoint to resume from, if any, and prepares the writing of checkpoints.
   void open_run(bool joins_later);
@@ -120,10 +135,14 @@ class Node {
 
   Attachment attachment_;
   bool has_had_membership_ = false;
-  std::optional<RunFolder> folder_;  // nothing: no other process knows it, or it is not known yet
+  // Empty if no other process knows the run's folder, or if this node does not know it yet.
+  std::optional<RunFolder> folder_;
+  // The checkpoint that the run is resumed from, if any.
   std::unique_ptr<const Resumed> resumed_;
   std::unique_ptr<Checkpoints> checkpoints_;
-  std::unique_ptr<RecordFiles> record_files_;                 // once this node has been the leader
+  // Writes the recorded measurements and the HTML report. It is set once this node has been the
+  // leader.
+  std::unique_ptr<RecordFiles> record_files_;
   std::atomic<RecordFiles*> leaders_record_files_ = nullptr;  // the same, while it is the leader
   std::unique_ptr<RunReport> report_;
   std::optional<NodeState> state_;

@@ -1,5 +1,6 @@
-// Turns the Config that the user's training program passes in into the parsed settings, flags and
-// event stream that each node of the job works with.
+// Turns the Config that the user's training program passes in into what each node of the job works
+// with: the parsed settings, the flags, and the stream to which it reports events such as progress
+// and failures. The *engine* is Hemiola itself, as opposed to that program.
 #pragma once
 
 #include <memory>
@@ -18,14 +19,16 @@ struct NodeSetup {
   std::shared_ptr<EventStream> events;
 
   const EngineConfig& engine() const { return settings.config(); }
-  // The name of an injected fault in a message: its command-line `flag` if the application has a
-  // command line of its own (Config::frontend), and otherwise its `field` of Config.
+  // Returns the name by which a message to the user refers to an injected fault. That is `flag`,
+  // the command-line option that requests the fault, if the application has a command line of its
+  // own (Config::frontend). Otherwise it is `field`, the corresponding field of Config.
   const char* fault_name(const char* flag, const char* field) const {
     return config.frontend ? flag : field;
   }
 };
 
-// `from_launcher` override the settings of `config`. Throws Error.
+// The settings in `from_launcher`, which come from the program that has started this process,
+// override those of `config`. Throws Error.
 EngineSettings settings_of(const Config& config,
                            const std::vector<NamedSetting>& from_launcher = {});
 Flags flags_of(const Config& config);
@@ -34,15 +37,18 @@ Flags flags_of(const Config& config);
 NodeSetup setup_of(const Config& config, const std::vector<NamedSetting>& from_launcher = {});
 
 // Applies the settings that the user's callback Program::revise_settings has returned. Only the
-// section [sync] changes, and references to the settings stay valid.
+// settings sync.* change, which say how workers synchronise the model. References to the settings
+// stay valid.
 void revise_settings(NodeSetup& setup, const EngineSettings& revised);
 
-// How many of a node's protocol state machines hold parts of the model: 2 if workers average their
-// own copies of it, and otherwise 1. This is for ClusterOptions::state_machines.
+// How many of a node's protocol state machines hold parts of the model, and must therefore be ready
+// before work starts (ClusterOptions::state_machines). There is always that of the parameter
+// server, and a second one if workers average their own copies of the model.
 uint32_t state_machines_of(const EngineConfig& config);
 // The settings that must be equal on all nodes, as lines "key = value".
 std::string agreement_text(const EngineConfig& config);
-// The part of the cluster's options that real and simulated nodes have in common.
+// The options of the protocol that manages the job's set of nodes, as far as real and simulated
+// nodes have them in common. `instance` tells successive processes of the node `self` apart.
 ClusterOptions cluster_options(const EngineConfig& config, NodeId self, uint64_t instance);
 
 }  // namespace hemiola::runtime

@@ -1,10 +1,11 @@
 // Carries a node's part of the model from one membership (set of nodes) of the job to the next.
 //
-// A job keeps its model in one of three ways: in tables whose rows are spread over the nodes, in
-// replicas (whole copies that the workers average), or in the user's program, for which the engine
-// only sums gradients (exact_steps.h). Each way has a state machine that runs its protocol, and a
-// state machine is built for one fixed set of nodes. Replicas that are borrowed from the program
-// can be combined with either of the other two.
+// A job keeps its model in one of three ways: in tables (parameter matrices) whose rows are spread
+// over the nodes, in replicas (whole copies that the workers average), or in the user's training
+// program, for which Hemiola only sums the gradients of each step (exact_steps.h). Each way has a
+// state machine that runs its protocol, and a state machine is built for one fixed set of nodes.
+// Replicas may also be *borrowed*, which means that they are arrays in the program's own memory.
+// Such replicas can be combined with either of the other two ways.
 //
 // Whenever a node fails, leaves or joins, a new *generation* begins (generation.h). This class then
 // takes the model out of the old state machines, creates new ones with it, and builds the
@@ -30,23 +31,29 @@ class NodeState {
   // What can be read from checkpoints. Both members are optional.
   struct Storage {
     const Resumed* resumed = nullptr;  // the checkpoint from which the job starts
-    // Finds the rows that all nodes have lost. Without it they get their initial values.
+    // Makes a reader that takes from a checkpoint the rows of which no node has a copy any more.
+    // Without it they get their initial values.
     std::function<std::unique_ptr<RowSource>()> lost_rows = {};
   };
 
-  // The arguments must outlive it. It makes the tables for the first membership at once, assuming
-  // that the node's rank (its position among the members) will be `self`. Tables larger than
-  // `large_bytes` are rebalanced while the workers train, and smaller ones before they start.
-  // `of_workers` are the declarations of the node's workers, which differ only in their memory.
+  // The arguments must outlive this object. It makes the tables for the first membership at once,
+  // assuming that the node's rank (its position among the members) will be `self`. After a change
+  // of the membership, the rows of tables larger than `large_bytes` are redistributed while the
+  // workers train, and those of smaller ones before they start. `of_workers` has what the program
+  // of each of the node's workers has declared, such as its tables and replicas; the entries differ
+  // only in the addresses of their arrays. `tuning` has the message sizes and similar constants for
+  // the summing of gradients.
   NodeState(const EngineConfig& config, std::vector<const Declarations*> of_workers, NodeId self,
             size_t large_bytes, const steps::Tuning& tuning);
 
-  // Loads the tables for the assumed first membership. Otherwise renew() would load them in the
-  // event loop, and the other nodes would consider this one failed while it reads a large
-  // checkpoint.
+  // Loads the tables from the checkpoint, for the first membership that the constructor has
+  // assumed. Otherwise renew() would load them in the event loop, and the other nodes would
+  // consider this one failed while it reads a large checkpoint.
   void preload(const Resumed& resumed);
 
-  // Begins a generation: replaces the state machines of the model in `core`.
+  // Begins a generation: replaces the state machines of the model in `core`, which holds all state
+  // machines of the node. `cluster` has the callbacks by which the summing of gradients asks
+  // whether the job is stopping, and delays the departure of nodes.
   // REQUIRES: no worker runs.
   void renew(NodeCore& core, const Membership& membership, const Storage& storage,
              const steps::ClusterLink& cluster);
@@ -56,18 +63,21 @@ class NodeState {
   // Whether this node has joined a running job and still waits for its own copy of the model. A
   // model in tables needs no such copy.
   bool lacks_model() const;
-  // Whether the run's results have been written. REQUIRES: no worker runs.
+  // Whether the job's final results, such as the trained model, have been written.
+  // REQUIRES: no worker runs.
   Concluded concluded() const { return generation_ ? generation_->concluded : concluded_; }
 
  private:
   void end_generation();
+  // `place` has this node's rank and the numbers of nodes and workers, `roster` says which node has
+  // each rank, and `start` says whether the node begins with the job or joins it later.
   void make_tables(const Place& place, Roster roster, TableSet::Start start);
   void renew_tables(NodeCore& core, const Place& place, const Membership& membership,
                     const Storage& storage);
   void make_replicas(NodeCore& core, const Membership& membership, const Resumed* resumed);
   // REQUIRES: the programs are still waiting for their first generation.
   void load_borrowed_replicas(const Resumed& resumed);
-  // These two set up the third way of keeping the model, in which the engine only sums gradients.
+  // These two set up the third way of keeping the model, in which Hemiola only sums gradients.
   void start_steps(const Resumed* resumed);
   void make_steps(NodeCore& core, const Membership& membership, const steps::ClusterLink& cluster);
   // Whether the model is in tables. If it is not, the node still has tables, but uses them only for
@@ -77,7 +87,7 @@ class NodeState {
 
   const EngineConfig& config_;
   const std::vector<const Declarations*> of_workers_;
-  const Declarations& declared_;  // the first of them
+  const Declarations& declared_;  // of_workers_[0]
   const NodeId self_;
   const size_t large_bytes_;
   const Sampling sampling_;  // for drawing random keys, such as negative samples
@@ -87,10 +97,11 @@ class NodeState {
   std::string preloaded_checkpoint_;  // its path, until the first membership
   std::unique_ptr<ReplicaSet> replicas_;
   bool has_loaded_borrowed_replicas_ = false;
-  std::unique_ptr<steps::NodeSteps> steps_;
+  std::unique_ptr<steps::NodeSteps> steps_;  // the state of the summing of gradients
   std::unique_ptr<RowSource> lost_rows_;
   std::unique_ptr<NodeGeneration> generation_;
-  // For the summary: each local worker's times and counters from all finished generations.
+  // For the job's final statistics: each local worker's times and counters from all finished
+  // generations.
   std::vector<WorkerTotals> finished_totals_;
   Concluded concluded_ = Concluded::not_yet;
 };

@@ -1,5 +1,5 @@
 // Makes collective operations, the calls that all workers make together such as sum() and
-// barrier(), survive changes of the membership.
+// barrier(), survive changes of the membership (the set of the job's nodes).
 //
 // Every node has a copy of the job's progress log (cluster/progress_log.h), a numbered list with
 // one entry for each collective operation. Such an entry is called a *pass*, whether or not the
@@ -7,10 +7,11 @@
 // values, and the sums are recorded in the log. That is atomic, so after a failure the pass is
 // either closed on all nodes or on none.
 //
-// A change of the membership aborts the worker's current *attempt* at the operation
-// (worker_slot.h), and begins a new *generation* (generation.h). The worker then looks into the log
-// again. If the pass is closed, it takes the recorded result; if not, all workers repeat the
-// operation. A new process catches up in the same way.
+// A change of the membership aborts the worker's current *attempt* to perform the operation
+// (worker_slot.h). It also begins a new *generation*, which is the time until the next such change
+// (generation.h). The worker then looks into the log again. If the pass is closed, it takes the
+// recorded result; if not, all workers repeat the operation. A new process catches up in the same
+// way.
 //
 // The result of each pass also contains a hash of the operation's name, by which workers notice
 // that they are not running the same program.
@@ -47,9 +48,10 @@ class Operations {
 
   // The arguments of run(), which performs a whole operation: it synchronises the tables of
   // parameters, runs `work` on all workers, and returns the sums of their `values`. `name` and
-  // `arguments` must be equal in all workers. If `may_stop` is set and the job was asked to stop,
-  // it ends after this operation, and a checkpoint that is due is written there. Without
-  // `averages`, replicas in the program's memory stay as they are.
+  // `arguments` describe the operation as text, and must be equal in all workers. If `may_stop` is
+  // set, the job ends after this operation if it was asked to stop, and a checkpoint that is due is
+  // written there. If `averages` is set, the replicas (copies of the model) in the program's memory
+  // are replaced by their mean over all workers; otherwise they stay as they are.
   struct Call {
     std::string name;
     std::string arguments = {};
@@ -60,52 +62,57 @@ class Operations {
   };
   std::vector<double> run(const Call& call);
 
-  // The separate stages of an operation. The loops over blocks of data (block_loops.h) use them in
-  // place of run(), because they process blocks in between.
+  // The separate stages of an operation. The loops over *blocks*, the parts of the data that a
+  // scheduler assigns to workers (block_loops.h), use them in place of run(), because they process
+  // blocks in between.
   //
-  // When one of these returns totals, the operation is complete: ProgramPosition::pass has been
-  // advanced to the next one, and the hash of the name has been removed from the totals.
+  // When one of these returns *totals*, the recorded sums of a pass, the operation is complete:
+  // ProgramPosition::pass has been advanced to the next one, and the hash of the name has been
+  // removed from the totals.
 
   // The result of the operation if the job has completed it already.
   std::optional<PassTotals> recorded(WorkerGeneration& generation, std::string_view name);
-  // Waits for all workers. Then every push so far is visible to all of them, and has reached its
-  // backup if rows have backups, and expired rows are removed. Returns whether any worker has
-  // changed a row since the last operation. `call` names the operation, and must be equal in all
-  // workers.
+  // Waits for all workers. Every push (update of a table's rows) so far is then visible to all of
+  // them, and has reached the backups if rows have any. Rows that have expired, because nobody has
+  // updated them for a set number of steps, are removed. Returns whether any worker has changed a
+  // row since the last operation. `call` names the operation, and must be equal in all workers.
   bool synchronise(WorkerGeneration& generation, const std::string& call, bool averages = true);
   // Closes the current pass, and returns its totals with the sums of all workers' `values`. `done`
   // are this worker's finished blocks that it has not reported yet. Returns nullopt if the pass
-  // stays open, because the scheduler has withheld blocks to pause for a checkpoint or to stop the
-  // job.
+  // stays open, because the scheduler has left blocks unassigned in order to pause for a checkpoint
+  // or to stop the job.
   std::optional<PassTotals> close(WorkerGeneration& generation, std::string_view name,
                                   std::vector<double> values, std::vector<BlockDone> done = {});
   // Closes the current pass and marks it as void, so that recorded() skips it and its finished
   // blocks do not count. REQUIRES: it had finished blocks when the generation began.
   void discard_pass(WorkerGeneration& generation);
 
-  // The program has jumped to a restart point. What it has changed in its replicas on its way there
-  // is in the job's model already, and is undone.
+  // Called when a program that is catching up has jumped to a *restart point*, a saved state of one
+  // of its loops. Undoes what it has changed in its replicas on its way there, because the job's
+  // model contains those changes already.
   void after_jump(WorkerGeneration& generation) { rows_.discard_replica_changes(generation); }
 
-  // Writes the results of the run and waits for the end of the job. It always throws JobEnded, to
-  // end the attempt.
+  // Writes the results of the run and waits for the end of the job. `how` says whether the run has
+  // done all its work or stops early. It always throws JobEnded, to end the attempt.
   [[noreturn]] void conclude(WorkerGeneration& generation, Concluded how);
   // Calls conclude() if the job was asked to stop.
   void heed_stop(WorkerGeneration& generation);
 
   // Throws Error if the program is inside a loop over blocks.
   void require_outside_blocks(std::string_view name) const;
-  // Makes sure that no updates are outstanding before `name`, which is an evaluation or the end of
-  // an epoch. Normally it runs a barrier for that. After for_each_block() or evaluate() it skips
-  // the barrier, because the tables are up to date already. It then throws Error if this worker has
-  // since pushed an update or ended a step.
+  // Makes sure that no updates are outstanding before the call `name`, which is an evaluation or
+  // the end of an epoch. Normally it runs a barrier for that. If the program's last operation was a
+  // loop over blocks with for_each_block() or evaluate(), it skips the barrier, because the tables
+  // are up to date already. It then throws Error if this worker has since pushed an update or ended
+  // a step.
   void require_quiet_tables(const std::string& name);
 
   // Called in each attempt at an operation that the job has not completed yet.
   WorkerSlot::Attempt before_new_operation = [](WorkerGeneration&) {};
 
-  // Values that run() sums in addition to those of the call, for the loss of local steps
-  // (local_steps.h). `settle` gets their sums when the operation is complete.
+  // Values that run() sums in addition to those of the call. They carry the training loss when each
+  // node trains its own copy of the model (local_steps.h). `own` returns this worker's values, and
+  // `settle` gets their sums when the operation is complete.
   struct Tally {
     std::function<std::vector<double>()> own = [] { return std::vector<double>(); };
     std::function<void(std::span<const double>)> settle = [](std::span<const double>) {};
@@ -120,14 +127,14 @@ class Operations {
   Error mismatch(std::string_view call) const;  // another worker is not in `call`
 
   const uint32_t worker_;
-  WorkerSlot& slot_;
+  WorkerSlot& slot_;  // runs attempts until one succeeds
   // How far the program has come in the sequence of operations.
   ProgramPosition& position_;
   // Implements the program's reads and updates of rows.
   RowCopies& rows_;
-  ProgramReplicas& replicas_;
-  RunFiles& files_;
-  ExpirySchedule& expiry_;
+  ProgramReplicas& replicas_;  // averages the replicas in the program's memory
+  RunFiles& files_;            // writes checkpoints and results
+  ExpirySchedule& expiry_;     // removes expired rows
 };
 
 }  // namespace hemiola::runtime

@@ -10,9 +10,10 @@
 
 namespace hemiola::runtime {
 
-// Runs `work` in a thread of its own. Returns true when it has returned, and throws what it has
-// thrown. Returns false as soon as `stop` is requested. `work` may then still run, so it must own
-// all that it uses, and exit() will skip the destructors of static objects.
+// Runs `work` in a thread of its own. Returns true when `work` has returned, and rethrows any
+// exception from it. Returns false as soon as `stop` is requested. `work` may then still run, so it
+// must own all that it uses, and a later std::exit() of this process will skip the destructors of
+// static objects.
 bool run_unless_stopped(std::function<void()> work, const std::stop_token& stop);
 
 }  // namespace hemiola::runtime

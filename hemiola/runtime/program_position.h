@@ -3,10 +3,13 @@
 //
 // Every collective operation (a call that all workers make together) is one entry, called a *pass*,
 // in the job's progress log, which records its result on all nodes (operations.h). So a worker's
-// position is mainly the number of its next pass. A new process would have to replay all passes to
-// get there. To bound that, each iteration of Run::epochs(), and each Run::commit(), makes a
-// *restart point*: a snapshot of ProgramCounters and of the user's registered variables. Restart
-// points cost no message, because they travel with the result of the next pass.
+// position is mainly the number of its next pass. A process that joins the job runs the program
+// from its start and *replays* the finished passes, which means that they return their recorded
+// results at once. To skip most of them, it can jump to a *restart point*: a snapshot of
+// ProgramCounters and of the variables that the program has registered with Run::state(). Run is
+// the program's interface to Hemiola. Each iteration of its loop epochs() makes a restart point,
+// and so does each call of Run::commit(), which is for the program's own loops. Restart points cost
+// no message, because they travel with the result of the next pass.
 #pragma once
 
 #include <cstdint>
@@ -24,33 +27,43 @@ namespace hemiola::runtime {
 
 // The counters that a restart point restores.
 struct ProgramCounters {
-  uint32_t block_loops = 0;    // complete loops over the data; it seeds the order of the next one
-  uint32_t saved_epoch = 0;    // counted from 1: the epoch of the last Run::save(); 0: none
-  uint64_t blocks_before = 0;  // blocks of data in those loops; a Run::once() counts as one
+  // The number of complete loops over the blocks (parts) of the training data. It seeds the order
+  // of the blocks in the next loop.
+  uint32_t block_loops = 0;
+  uint32_t saved_epoch = 0;  // the epoch, from 1, in which Run::save() last saved the model; or 0
+  // The number of blocks in all those loops. A call of Run::once(), which has one worker run a
+  // function, counts as one block.
+  uint64_t blocks_before = 0;
   double last_pass_ended = 0;  // in seconds since the job began
 
   // These count exact steps: synchronous training steps, which all nodes compute together
   // (step_loops.h).
   uint64_t steps = 0;       // steps that are complete on all nodes
   uint32_t step_loops = 0;  // loops over steps that have begun
-  // These two are not bool, so that the encoding has no padding.
+
+  // The next two are flags. They are not bool, so that the encoding has no padding.
+
+  // Before the next step, all workers must pause for a collective operation, in which they can
+  // write a checkpoint or stop.
   uint16_t pause_is_due = 0;
-  uint16_t steps_are_local = 0;  // the job has gone over to local steps (local_steps.h)
+  // The job has gone over from exact steps to local steps, in which each node trains its own copy
+  // of the model (local_steps.h).
+  uint16_t steps_are_local = 0;
 };
 
 struct ProgramPosition {
   // The iteration of epochs() that is running.
   struct Epoch {
-    uint32_t index = 0, count = 0;
-    double began = 0;
+    uint32_t index = 0, count = 0;  // it is number `index` of `count` epochs
+    double began = 0;               // in seconds since the job began
   };
 
-  uint32_t pass = 0;  // of the next collective operation
+  uint32_t pass = 0;  // the number of the next collective operation
   ProgramCounters counters;
-  std::vector<RestartPoint> unsent_restart_points;
+  std::vector<RestartPoint> unsent_restart_points;  // those made since the last pass
 
   // The following are used only with exact steps (step_loops.h).
-  // In a new process: the unsent restart points of the worker whose state it has received.
+  // In a new process: the unsent restart points of the worker from which it has received the model.
   std::vector<RestartPoint> inherited_restart_points;
   // The generation (the number of the membership) in which all workers were found to have reached
   // the current step or collective operation.
@@ -59,16 +72,18 @@ struct ProgramPosition {
   // Called when the worker has replayed an operation, or has jumped to an epoch.
   std::function<void()> after_replay = [] {};
 
-  std::optional<Epoch> epoch;  // if set, records.back() has its times and metrics
-  std::vector<EpochRecord> records;
+  std::optional<Epoch> epoch;        // if set, records.back() has its times and metrics
+  std::vector<EpochRecord> records;  // the times and metrics of each epoch
   bool in_restartable_loop = false;  // inside a loop that makes restart points
 
   // Since the last collective operation this worker has changed a row of a parameter table
   // (`changed`), or has taken a training step (`stepped`).
   bool changed = false, stepped = false;
-  // The last collective operation was for_each_block() or evaluate(), which leave the tables up to
-  // date. The program must not push updates or take a step after them, so an evaluation or the end
-  // of the epoch needs no barrier of its own (Operations::require_quiet_tables).
+  // The last collective operation was Run::for_each_block() or Run::evaluate(), which give the
+  // program direct (zero-copy) access to the parameter tables and end with all updates applied. An
+  // evaluation or the end of an epoch that comes next therefore needs no barrier of its own. It is
+  // an error if the program has updated a table or taken a step in between
+  // (Operations::require_quiet_tables).
   bool after_zero_copy = false;
 
   std::span<const EpochRecord> complete_records() const {
@@ -78,12 +93,13 @@ struct ProgramPosition {
 
 // The content of RestartPoint::state.
 struct LoopState {
-  uint32_t iteration = 0;  // of epochs() or steps(): the next one
+  uint32_t iteration = 0;  // the next one of the loop over epochs or steps
   uint32_t count = 0;      // the loop's total number of iterations
   bool left = false;       // the program has left the loop
   ProgramCounters counters = {};
-  std::map<std::string, std::string> variables = {};  // of Run::state(), by name
-  // In a loop within another one: the encoded records since the outer loop's restart point.
+  std::map<std::string, std::string> variables = {};  // the registered ones, by name
+  // In a loop within another one: the encoded EpochRecords that were made since the outer loop's
+  // restart point.
   std::string records_of_outer_loop = {};
 };
 

@@ -1,22 +1,26 @@
-// Lends a worker's *replicas*, which are its own copies of the model, to the averaging scheme. They
-// are arrays of the user's program: those declared with Run::replica(), or the parameters of a
-// model that takes local steps (local_steps.h).
+// Gives the *averaging scheme*, such as local SGD or gossip, temporary access to a worker's
+// *replicas*, which are its own copies of the model's parameters. Here the replicas are arrays of
+// the user's training code (the *program*), so the scheme is said to *borrow* them. The program
+// either declares them with Run::replica(), where Run is its interface to Hemiola, or they are the
+// parameters of a model that takes *local steps* (local_steps.h). In local steps each node updates
+// its own model, whereas in *exact steps* all nodes apply the same summed gradient.
 //
-// The scheme works directly on the program's arrays, so that a dense model needs no second copy.
-// It may touch them only while the program waits in one of three calls:
+// The scheme works directly on the program's arrays, so that a large model needs no second copy. It
+// may touch them only while the program waits in one of three calls:
 //
 //   step()            the scheme may exchange values with other workers
 //   end_exchanges()   before a collective operation: waits until nothing is in flight
 //   average()         in a collective operation: replaces the replicas by their exact mean
 //
 // When a node fails, leaves or joins, a new *generation* begins (generation.h) while the program
-// may be computing. The new scheme cannot read the arrays then, so it is suspended until the next
-// average(), which also gives the model to workers that have joined. With Run::replica(),
-// resume_exchanges() calls average() at the first opportunity. What a node has learnt since its
-// last exchange is lost if it fails or leaves.
+// may be computing. The scheme is created anew for each generation. It cannot read the arrays then,
+// so it is suspended until the next average(), which also gives the model to workers that have
+// joined. With Run::replica(), resume_exchanges() calls average() at the first opportunity. What a
+// node has learnt since its last exchange is lost if it fails or leaves.
 //
-// For checkpoints and saved models, each replica of Run::replica() also has a table on the
-// parameter server. Every node copies the mean into those of its rows that the node owns.
+// For checkpoints and saved models, each replica of Run::replica() also has a *table*, a matrix
+// whose rows are divided among the nodes as in a parameter server. Every node copies the mean into
+// the rows that it owns.
 #pragma once
 
 #include <cstdint>
@@ -30,6 +34,9 @@ namespace hemiola::runtime {
 // Thread safety: belongs to the thread that runs one worker's program (worker_slot.h).
 class ProgramReplicas {
  public:
+  // `declared` has the replicas and tables that the program has declared, and `position` says how
+  // far the program has come. The `generation` that the methods take is the worker's connection to
+  // the job during the current generation.
   ProgramReplicas(const Declarations& declared, ProgramPosition& position)
       : declared_(declared), position_(position) {}
 
@@ -39,7 +46,8 @@ class ProgramReplicas {
            (!declared_.exact_steps() || position_.counters.steps_are_local);
   }
 
-  // Called at the program's first call that involves other nodes.
+  // Called at the program's first call that involves other nodes. For Run::replica(), it starts the
+  // scheme and obtains the model if this process lacks it.
   void start(WorkerGeneration& generation);
 
   // The following functions do nothing unless are_in_use().
@@ -56,26 +64,31 @@ class ProgramReplicas {
   void prepare_saving(WorkerGeneration& generation);
 
   // A process that joins or resumes runs the program from its start, but already has the job's
-  // current model. This reverts what that replay has written to the replicas, because it would
-  // otherwise be applied twice.
+  // current model. Until it has *caught up* with the job, it repeats code whose effects that model
+  // already includes, which is called *replay*. This function reverts what the replay has written
+  // to the replicas, because those changes would otherwise be applied twice.
   void undo_replayed_changes();
 
  private:
-  // Hands `call` to the scheme, which may change the replicas until it is done. Returns how long
-  // that took.
+  // Makes the blocking request `call` to the scheme, which may change the replicas until the
+  // request is complete. Returns how long that took.
   Duration lend(WorkerGeneration& generation, AverageCall& call);
-  // Keeps the values for undo_replayed_changes(), until the program has reached that operation.
+  // Keeps the values for undo_replayed_changes(), until the program has reached the collective
+  // operation with the number `pass`. Collective operations are numbered in the order in which the
+  // program calls them.
   void remember_until(uint32_t pass);
-  uint64_t hash() const;
+  uint64_t hash() const;  // of the values of all replicas
   void copy_to_table(const DeclaredReplica& replica, const TableSet& tables) const;
 
   const Declarations& declared_;
   ProgramPosition& position_;
-  bool has_model_ = true;  // false in a process that has joined, until its first mean
-  uint64_t hash_after_mean_ = 0;
-  bool has_changed_ = false;                       // since then, as far as step() has seen
-  std::vector<std::vector<float>> before_replay_;  // by replica; empty unless it is catching up
-  uint32_t replay_ends_at_ = 0;                    // the pass at which it will have caught up
+  bool has_model_ = true;         // false in a process that has joined, until its first average()
+  uint64_t hash_after_mean_ = 0;  // hash() after the last average()
+  bool has_changed_ = false;      // whether step() has seen the replicas change since then
+  // The values of each replica before the replay. Empty unless this process is catching up.
+  std::vector<std::vector<float>> before_replay_;
+  // The number of the collective operation at which this process will have caught up.
+  uint32_t replay_ends_at_ = 0;
 };
 
 }  // namespace hemiola::runtime

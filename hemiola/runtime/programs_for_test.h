@@ -31,19 +31,21 @@ inline Config in_folder(const test::TempFolder& folder, Config config = {}) {
   return config;
 }
 
-// The same job, resumed from its newest run.
+// The same job, resumed from its newest run (execution), which is what an empty `resume` means.
 inline Config resuming(Config config) {
   config.resume = "";
   return config;
 }
 
+// The values of a table (a matrix of parameters) in the model that a job from in_folder() saved.
 inline std::vector<float> saved_values(const test::TempFolder& folder, const std::string& table) {
   const ModelReader model(folder.path("run"));
   const Matrix rows = model.values(model.table(table));
   return {rows.data.data(), rows.data.data() + size_t{rows.rows} * rows.columns};
 }
 
-// How many random seeds a test tries for each synchronisation scheme.
+// How many random seeds a test tries for each scheme, which is a method by which the workers
+// synchronise the model, such as "ssp(3)".
 inline uint64_t seeds_each() { return std::getenv("HEMIOLA_ALL_SEEDS") ? 60 : 12; }
 
 // A job of 2 to 8 nodes, one of which is killed within 1.2 s and may be restarted. Times are
@@ -82,8 +84,10 @@ inline void for_each_kill(std::initializer_list<const char*> schemes, uint64_t c
   }
 }
 
-// A program in which each example adds 1 to a row, in three epochs. The "exact" table must count
-// every example once despite failures; the "plain" one may count repeated work twice.
+// A program in which each example adds 1 to a row of each of two tables, by default in three
+// epochs. After a failure some blocks (parts of the data) are repeated. The "exact" table skips
+// updates that it already has, so it must count every example once; the "plain" one may count
+// repeated work twice.
 struct Counting {
   static constexpr size_t kExamples = 400, kRows = 50;
 
@@ -118,8 +122,8 @@ struct Counting {
   int epochs = 3;
   size_t block_size = 8;
   std::function<void(Run&, int epoch)> after_step = {};
-  std::vector<float> exact = {}, plain = {};
-  double total = 0;
+  std::vector<float> exact = {}, plain = {};  // the final values of the two tables
+  double total = 0;                           // the examples that the job counted in all epochs
 };
 
 // Collects the events of one type from the jobs of a configuration.
@@ -131,6 +135,7 @@ void collect(Config& config, std::vector<Event>& into) {
   };
 }
 
+// Expects `action` to throw an Error whose message contains `words`.
 inline void expect_error(const std::string& words, const std::function<void()>& action) {
   try {
     action();

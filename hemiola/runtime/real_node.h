@@ -1,10 +1,13 @@
-// This process as a node of a job, on sockets and in real time.
+// Makes this process a node of a training job, with real sockets and in real time, as opposed to a
+// node in the simulator.
 //
-// It finds out who has started the process, chooses or learns the run (its folder, and the
-// checkpoint to resume from), and connects to the other nodes at once, so that they get its
-// heartbeats while the *program* (the user's training code) still reads its data. The node's event
-// loop runs in a thread of its own. A process that is alone starts that thread only when its
-// program has declared its tables and model, and opens no socket.
+// A RealNode finds out who has started the process. It determines the *run* (this execution of the
+// job), which means the folder for its results and the checkpoint to resume from. Node 0 or the
+// process that starts the nodes chooses these, and the others are told. The node connects to the
+// other nodes at once, so that they get its heartbeats while the *program* (the user's training
+// code) still reads its data. The node's event loop runs in a thread of its own. A process that is
+// the job's only node (is *alone*) opens no socket, and starts that thread only when its program
+// has declared its model and its *tables* (matrices of parameters).
 //
 // The part that it shares with simulated nodes is Node (node.h). The *driver*, net::Node, provides
 // the event loop, the sockets and the workers' threads.
@@ -38,23 +41,25 @@ class WatchedCluster;
 
 class RealNode {
  public:
-  // Throws Error for what is wrong before the node has connected.
+  // Throws Error for problems that show before the node has connected, such as invalid settings.
   explicit RealNode(const Config& config);
   // Ends the node if it still runs.
   ~RealNode();
 
-  // For hemiola::join(), which returns a worker's handle to the program. Throws Error if the node
-  // has several workers.
+  // Implements hemiola::join(), with which the program's own thread becomes the node's one worker.
+  // Throws Error if the node has several workers.
   Worker& only_worker();
-  // For hemiola::run().
+  // Implements hemiola::run(): runs `program` in each of the node's workers until the job is over.
   Result run(const Program& program);
   // Returns when the job is over for this node, and restores the program's own handling of signals.
   void wait_until_over();
 
  private:
+  // The callbacks through which node_ uses the driver and this object.
   Node::Driver driver_for_node();
-  // These two find this node's rank and settings: from the environment of an external launcher such
-  // as Slurm, or from the instructions of Hemiola's own supervisor process.
+  // These two find this node's rank, addresses and settings. find_place() reads them from the
+  // environment of an external launcher such as Slurm. take_order() gets them from the
+  // *supervisor*, Hemiola's own process for starting nodes.
   void find_place(const Config& config);
   void take_order(const Config& config);
   // Makes termination signals, and the supervisor's requests, ask this node to leave gracefully.
@@ -77,23 +82,23 @@ class RealNode {
   void refuse(const std::exception& error);
   void end(const JobOver& over);
   bool is_alone() const { return place_.listen.empty(); }
-  // Whether this node is known to have started the job together with other nodes. For a node that
-  // comes later, or with an external service that stores the membership, node 0 may not be the
-  // process that began the run.
+  // Whether this node is known to have started the job together with other nodes, so that node 0 is
+  // the process that began the run. That is not certain if this node joins later, or if an external
+  // service such as etcd stores the *membership* (the list of the job's nodes).
   bool is_there_from_start() const;
 
   // The CPU seconds that the process had used before this object was created.
   const double cpu_before_;
-  SupervisorLink* supervisor_ = nullptr;
-  NodeSetup setup_;
-  NodePlace place_;
-  std::optional<RunFolder> chosen_folder_;  // in the process that has chosen it
+  SupervisorLink* supervisor_ = nullptr;    // null unless the supervisor has started this process
+  NodeSetup setup_;                         // the settings
+  NodePlace place_;                         // this node's number and addresses
+  std::optional<RunFolder> chosen_folder_;  // the run's folder, if this process has chosen it
   std::unique_ptr<net::LeaveRequests> leave_requests_;
 
   std::optional<Node> node_;
   std::unique_ptr<net::Node> driver_;
-  NodeCore* core_ = nullptr;  // owned by the driver, as is the next
-  // The state machine that tracks the job's members.
+  NodeCore* core_ = nullptr;  // the node's state machines; the driver owns it and cluster_
+  // The state machine that tracks which nodes are in the job.
   WatchedCluster* cluster_ = nullptr;
   std::unique_ptr<net::MembershipStore> membership_store_;
   // Uploads this node's files of models and checkpoints to the node that coordinates the job.
@@ -103,11 +108,13 @@ class RealNode {
   // On node 0: tells other nodes the run's folder, and offers its checkpoint.
   std::optional<RunOffer> offer_;
   std::optional<RemoteRun> located_run_;
-  bool has_trained_ = false;             // used only by the node's first worker
-  std::optional<KillTimer> kill_timer_;  // for Faults::kill_after
+  bool has_trained_ = false;  // on_first_training() was called; used only by the first worker
+  // Kills this process after a set time, if the user has asked for that fault (Faults::kill_after).
+  std::optional<KillTimer> kill_timer_;
 
-  std::mutex mutex_;  // keeps the node from being attached and ended at the same time
-  std::optional<JobOver> over_;
+  // Keeps node_ from being attached to the event loop and ended at the same time.
+  std::mutex mutex_;
+  std::optional<JobOver> over_;  // how the job has ended, once it has
   std::stop_source ended_;
   std::thread loop_;
 };

@@ -1,9 +1,12 @@
-// Keeps record.json in the run's folder up to date, and writes report.html when the run ends.
+// Writes two files into the output folder of a *run*, which is one execution of a training job.
+// record.json is the run's *record*: its settings, and measurements over time such as how long the
+// workers have computed and waited. report.html is a performance report, which is made from the
+// record when the run ends.
 //
-// The leader, the node that coordinates the job, does this with what it has collected from all
-// nodes (record/state_machine.h). While the job runs, a background thread replaces record.json
-// about once a second, so that a run can be watched and a killed one leaves its record. A run never
-// fails because these files cannot be written.
+// The leader, the node that coordinates the job, writes both with the measurements that it has
+// collected from all nodes (record/state_machine.h). While the job runs, a background thread
+// replaces record.json about once a second, so that a run can be watched and a killed one leaves
+// its record. A run never fails because these files cannot be written.
 //
 // A leader that was considered failed may only have been suspended. The record therefore contains
 // the *generation*, a number that grows whenever the set of nodes changes, and a leader that finds
@@ -28,15 +31,19 @@ namespace hemiola::runtime {
 // Thread-safe.
 class RecordFiles {
  public:
-  // If the folder has a record of the same run, as after a resume, this adds it to `recorder`. That
-  // and `setup` must outlive this. `unix_time` is now, in seconds since 1970; 0 in a simulation.
+  // `setup` has the job's configuration, `flags` the run's folder and id, and `declared` the
+  // training program's description of its model. `recorder` holds the measurements. If the folder
+  // has a record of the same run, as after resuming from a checkpoint, it is added to `recorder`.
+  // `recorder` and `setup` must outlive this object. `unix_time` is now, in seconds since 1970; 0
+  // in a simulation.
   RecordFiles(const NodeSetup& setup, const Flags& flags, const Declarations& declared,
               record::NodeRecorder& recorder, double unix_time);
 
   void set_generation(Generation generation) { generation_ = generation.value; }
-  // Starts to write the record if it is due. It does not block.
+  // Starts to write the record if enough time has passed since the last write. It does not block.
   void write_soon();
-  // These write both files, emit ReportWritten, and disable further writes.
+  // Call one of these when the run has ended, with its final results or with the reason for its
+  // failure. They write both files, emit the event ReportWritten, and disable further writes.
   void write_result(const Summary& summary);
   void write_failure(const std::string& reason);
   // Disables further writes. Afterwards this no longer uses the recorder's clock.
@@ -46,6 +53,7 @@ class RecordFiles {
   // Writes the record and returns it, or returns nullopt if a later leader has taken over. Throws
   // Error. REQUIRES: mutex_ is held.
   std::optional<record::RunRecord> write_record();
+  // Implements write_result() and write_failure(). `describe_end` stores how the run has ended.
   void write_last(const std::function<void(record::RunFacts&)>& describe_end);
   // A number that changes whenever record.json is replaced.
   uint64_t fingerprint_of_file() const;
@@ -57,13 +65,15 @@ class RecordFiles {
   const Instant created_at_;
   std::atomic<int64_t> next_write_ns_;
 
-  std::mutex mutex_;  // guards the files, and the following
-  record::RunFacts facts_;
+  std::mutex mutex_;                // guards the files, and the following
+  record::RunFacts facts_;          // the part of the record that is about the run as a whole
   uint64_t known_fingerprint_ = 0;  // of record.json, when this node last read or wrote it
   bool has_written_ = false;
   bool has_ended_ = false;
 
-  Background background_{1, 0};  // last, so that its work ends first
+  // The background thread. It is the last member, so that its work ends before the others are
+  // destroyed.
+  Background background_{1, 0};
 };
 
 }  // namespace hemiola::runtime

@@ -1,12 +1,14 @@
 // The loops in a user's training code (the *program*) from which a replacement or resumed process
-// can continue: Run::epochs(), and any loop that calls Run::commit(). Each iteration makes a
-// *restart point*, a snapshot of the program's registered variables and position
-// (program_position.h). This class makes and restores them, and keeps the record (times and
-// metrics) of each epoch.
+// can continue. Run is the program's interface to Hemiola. Such a loop either iterates over
+// Run::epochs(), or is the program's own and calls Run::commit() in each iteration. Each iteration
+// makes a *restart point*, a snapshot of the program's registered variables and of its *position*,
+// the counters that say how far it has come (program_position.h). This class makes and restores
+// restart points, and keeps the *record* (times and metrics) of each epoch.
 //
-// The loops of a program are numbered in the order in which it enters them. The job's progress log,
-// of which every node has a copy (cluster/progress_log.h), has the latest restart point of each, so
-// a new process skips every loop that is over and enters the current one at its latest iteration.
+// The loops of a program are numbered in the order in which it enters them. Every node has a copy
+// of the job's *progress log*, which lists its finished work (cluster/progress_log.h). That log has
+// the latest restart point of each loop, so a new process skips every loop that is over and enters
+// the current one at its latest iteration.
 #pragma once
 
 #include <functional>
@@ -30,31 +32,35 @@ class RestartableLoops {
   };
 
   // `slot` connects the program to the job. `operations` performs collective operations such as
-  // sums, and `files` writes the run's files.
+  // sums, and `files` writes checkpoints and the saved model.
   RestartableLoops(WorkerSlot& slot, ProgramPosition& position, Operations& operations,
                    RunFiles& files)
       : slot_(slot), position_(position), operations_(operations), files_(files) {}
 
   void add_variable(const std::string& name, Variable variable);
 
-  // Both return the epoch that begins; nothing if the loop is over.
+  // These implement Run::epochs(), a loop of `count` epochs. Both return the index of the epoch
+  // that begins, or nothing if the loop is over.
   std::optional<int> first_epoch(int count);
   std::optional<int> next_epoch();
   // Called when the object that Run::epochs() returned is destroyed. If an epoch is still running,
   // the program has left it with `break`.
   void leave_epochs();
 
-  // These implement Run::commit() and Run::log(). The latter adds metrics to the latest record.
+  // These implement Run::commit() and Run::log(). The former makes a restart point, and the latter
+  // adds metrics to the latest record.
   void commit();
   void log(const std::vector<Metric>& metrics);
-  // Lets the leader, the coordinating node, report the records that are complete and not reported
-  // yet. A WorkerGeneration is a worker's connection to the job until the set of nodes next
-  // changes.
+  // Lets the leader, the coordinating node, report to the user those records that are complete and
+  // not reported yet. A WorkerGeneration is a worker's connection to the job until the set of nodes
+  // next changes.
   void report_records(WorkerGeneration& generation);
 
-  // These two also serve the loops of steps() (step_loops.h), which have numbers of their own.
+  // The following also serve the program's loops over synchronous training steps (step_loops.h),
+  // which are numbered separately from the loops above.
 
-  // If the job has been in the loop before, restore() restores the loop's state and returns it.
+  // If the job has been in the loop before, restore() restores the loop's latest restart point and
+  // returns its content, a LoopState, which includes the number of the next iteration.
   std::optional<LoopState> restore(WorkerGeneration& generation, uint32_t loop);
   void make_restart_point(uint32_t loop, LoopState state);
   // Calls `action`, and then undoes what it has done to the registered variables.
@@ -71,6 +77,7 @@ class RestartableLoops {
   // Whether the loop lies within one iteration of another loop.
   static bool is_inner_loop(uint32_t loop) { return loop >= RestartPoint::kFirstInnerLoop; }
   std::optional<int> begin_epoch(uint32_t index, uint32_t count);
+  // Completes the epoch's record and makes a restart point. `leaves_loop`: no epoch follows.
   void complete_epoch(bool leaves_loop);
 
   WorkerSlot& slot_;
@@ -79,12 +86,12 @@ class RestartableLoops {
   RunFiles& files_;
   std::map<std::string, Variable> variables_;
   uint32_t loops_entered_ = 0;
-  bool in_commit_loop_ = false;
-  bool has_had_epochs_ = false;
-  uint32_t planned_epochs_ = 0;   // the number of the last record of the current loop
-  size_t records_in_points_ = 0;  // how many of the records are in restart points
-  // The last complete record has not been reported yet, and is not one that this process has merely
-  // passed again while catching up with the job.
+  bool in_commit_loop_ = false;   // the current loop is one that calls commit()
+  bool has_had_epochs_ = false;   // the program has entered a loop over epochs
+  uint32_t planned_epochs_ = 0;   // how many records there will be when the current loop ends
+  size_t records_in_points_ = 0;  // how many records have been saved in restart points
+  // Whether this process has completed a record since the last call of report_records(), as opposed
+  // to having restored it from a restart point.
   bool has_new_record_ = false;
 };
 

@@ -1,6 +1,8 @@
-// Implements Table::pull(), push() and edit(), and Run::replica(), for one worker. These form the
-// *copying level* of the API, because they copy values between the memory of the *program* (the
-// user's training code) and the rows of the engine's parameter tables.
+// Implements Table::pull(), push() and edit(), and Run::replica(), for one worker. These calls copy
+// values between the memory of the *program* (the user's training code) and the *engine* (Hemiola's
+// runtime). The engine keeps parameters in *tables*, matrices whose rows are addressed by *keys*.
+// pull() reads rows, push() sends updates, and edit() returns rows that the program changes in
+// place and whose changes are pushed later.
 //
 // Where nodes may come or go, the program never gets a pointer into the engine, so rows may move
 // while it computes. A push first waits for all that it needs, and then changes the rows without
@@ -12,12 +14,14 @@
 // pushed by then. Value and stamp travel together, so whoever repeats a block sees in each row
 // which of its pushes are already there.
 //
-// Under the schemes that cannot borrow its memory (program_replicas.h), a replica, which is an
-// array of parameters in the program, is trained in a table. It is exchanged in two stages: the
-// program's changes are *taken* into the engine's rows, and the engine's values are later *shown*,
-// that is, written into the program's memory.
+// A *replica* is an array of parameters that the program owns and registers with Run::replica().
+// Some *schemes* (methods of synchronising the workers) average that array directly
+// (program_replicas.h). The others mirror it in a table, and this class then synchronises the two
+// in two stages: the program's changes are *taken* into the engine's rows, and the engine's values
+// are later *shown*, that is, written into the program's memory.
 //
-// A *generation* is the time between two changes of the membership (generation.h).
+// A *generation* is the time between two changes of the membership, and a WorkerGeneration is the
+// worker's connection to the job during that time (generation.h).
 #pragma once
 
 #include <deque>
@@ -40,9 +44,10 @@ namespace hemiola::runtime {
 // called by the engine's thread for that worker (worker_slot.h).
 class RowCopies {
  public:
-  // A replacement process catches up by running the program from the top, and may then read newer
-  // values than the original did. `withdraw` is called in that case. It takes the process out of
-  // the job, and must throw.
+  // `declared` has the program's tables, `slot` provides the current WorkerGeneration, and
+  // `position` says how far the program has come. A process that replaces a failed one catches up
+  // by running the program from its beginning, and may then read newer values than the original
+  // did. `withdraw` is called in that case. It takes the process out of the job, and must throw.
   RowCopies(const EngineConfig& config, uint32_t worker, Declarations& declared, WorkerSlot& slot,
             ProgramPosition& position, WorkerSlot::Attempt withdraw)
       : config_(config),
@@ -52,14 +57,17 @@ class RowCopies {
         position_(position),
         withdraw_(std::move(withdraw)) {}
 
-  // One table's part in a call. Only a push has `updates`.
+  // A pull or push may cover several tables, and has one Part for each. Only a push has `updates`.
   struct Part {
     TableId table;
     std::span<const Key> keys;
     std::span<const float> updates = {};
   };
 
-  // The calls of Run, Table and KeySampler.
+  // These implement the public methods of Run, Table and KeySampler. `kind` says whether a pull may
+  // create missing rows and keep receiving their changes. prefetch() announces rows that will be
+  // used in `steps` steps, values() copies a whole table, and draw() returns `count` random keys
+  // from the distribution with the number `sampler`.
   void add_replica(TableId table, std::span<float> values);
   std::vector<Pulled> pull(std::span<const Part> parts, table::ReadKind kind);
   void pull_into(TableId table, std::span<const Key> keys, std::span<float> rows);
@@ -70,16 +78,18 @@ class RowCopies {
   std::vector<float> values(TableId table);
   std::vector<int64_t> draw(uint32_t sampler, uint32_t count);
 
-  // The keys of Run::owned_keys() for this worker, and their number. REQUIRES: no worker trains.
+  // Run::owned_keys() divides a table's keys among the workers. These return this worker's keys,
+  // and their number. REQUIRES: no worker trains.
   std::vector<int64_t> owned_keys(WorkerGeneration& generation, TableId table) const;
   uint64_t count_owned_keys(WorkerGeneration& generation, TableId table) const;
 
-  // What changes in a table's optimizer during training. It is part of the program's state.
+  // What changes in a table's optimizer during training. It is saved and restored with the
+  // program's state.
   struct OptimizerProgress {
     uint64_t pushes = 0;        // of this worker
     double learning_rate = -1;  // negative: the one that the table was declared with
   };
-  // The reference stays valid.
+  // The reference stays valid as long as this object.
   OptimizerProgress& progress_of(TableId table);
   // Adam's step size depends on the count of pushes, and a checkpoint holds the count of only one
   // worker. At each collective operation (a call that all workers make together), all workers
@@ -96,9 +106,11 @@ class RowCopies {
   void take_changes_for_step(WorkerGeneration& generation);
   // Writes the engine's values into the replicas whose changes were taken.
   void show_replicas(WorkerGeneration& generation);
-  // Does so without taking the program's changes, because the job's values include them.
+  // Overwrites all replicas with the engine's values without taking the program's changes first. It
+  // is for when the engine's values already include those changes.
   void discard_replica_changes(WorkerGeneration& generation);
-  // The engine's rows are about to be replaced: remembers what the replicas were last given.
+  // Called before a change of the membership replaces the engine's rows. Saves the values that were
+  // last shown to each replica.
   void end_generation();
 
   // The block that the following pushes belong to, numbered through the whole job.
@@ -129,24 +141,34 @@ class RowCopies {
   };
 
   bool is_alone() const { return config_.max_nodes() * config_.cluster.workers == 1; }
+  // The parameters to read. Under schemes that average, these are the mean of all workers until
+  // this worker changes something, and its own from then on.
   Parameters& for_reading(WorkerGeneration& generation) const;
+  // Calls `withdraw_` if this process is catching up and might read newer values than it should.
   void require_trustworthy_reads(WorkerGeneration& generation) const;
-  // Fills rows_ and latched_.
+  // These find the rows' addresses, and fill rows_ and latched_. The second is for the scheme in
+  // which groups of rows (*partitions*) move between the nodes as a whole.
   void locate(Parameters& from, TableId table, std::span<const Key> keys, Access access);
   void locate_in_partitions(Parameters& from, TableId table, std::span<const Key> keys,
                             Access access);
+  // The worker's access to the distributed tables. It is nullptr under schemes that average, and if
+  // whole partitions move between the nodes.
   Client* client_of(WorkerGeneration& generation) const;
+  // The groups of rows whose keys owned_keys() gives to this worker.
   std::vector<PartitionView> own_partitions(WorkerGeneration& generation, TableId table) const;
   // Throws Error if a table occurs twice, or has no row with one of the keys.
   void check_parts(std::span<const Part> parts) const;
   void check_push(const Part& part) const;
+  // Counts a push, and returns the learning rate and step size for it.
   OptimizerStep next_step(TableId table);
   void check_edit(TableId table) const;
-  // Gives `copies` room for the rows of the distinct keys, and returns these keys.
+  // Gives `copies` room for the rows of the distinct keys, and returns these keys. `with_base` also
+  // makes room for Copies::base.
   std::span<const Key> make_room(WorkerGeneration& generation, TableId table,
                                  std::span<const Key> keys, bool with_base, Copies& copies);
   template <class Float>
   RowsOf<Float> view_of(TableId table, std::shared_ptr<Copies> copies) const;
+  // Returns a buffer that the program no longer uses, after pushing any edits in it.
   std::shared_ptr<Copies> free_copies(WorkerGeneration& generation, TableId table);
   void push_edit(WorkerGeneration& generation, TableId table,
                  const std::shared_ptr<Copies>& copies);
@@ -168,11 +190,12 @@ class RowCopies {
   ProgramPosition& position_;
   const WorkerSlot::Attempt withdraw_;
 
-  // By table. Those that the program has released are reused.
+  // The buffers of pulled and edited rows, by table. Those that the program has released are
+  // reused.
   std::vector<std::vector<std::shared_ptr<Copies>>> copies_;
   std::vector<Replica> replicas_;
   std::deque<OptimizerProgress> progress_;  // by table
-  std::set<uint32_t> pushed_with_adam_;     // tables, since share_adam_counts()
+  std::set<uint32_t> pushed_with_adam_;     // Adam tables pushed to since share_adam_counts()
   std::optional<uint64_t> block_;
   uint32_t pushed_in_block_ = 0;  // rows of exact tables
 

@@ -1,6 +1,10 @@
-// Chooses the run, that is, the execution of a job: the folder in which it writes, and the
-// checkpoint from which it resumes. One process decides this for all nodes. Nodes that a launcher
-// such as srun has started hear of it when they join, so they do not need a common file system.
+// A *run* is one execution of a training job, and has a folder for its checkpoints and results.
+// These functions choose that folder, and the checkpoint from which the run resumes. One process
+// decides this for all nodes. Nodes that a launcher such as srun has started are told the decision
+// when they join the job, so they do not need a common file system.
+//
+// A NodeSetup holds the user's Config, the parsed settings and the Flags, which describe the chosen
+// run to a node.
 #pragma once
 
 #include <optional>
@@ -11,33 +15,36 @@
 
 namespace hemiola::runtime {
 
-// Begins a run in Config::folder, or else under the next number in runs/NAME, and writes what it
-// has decided into setup.flags, which the nodes are given. Returns nothing if the run writes no
-// files. Throws Error.
+// Begins a run in Config::folder, or else in runs/NAME/N, where NAME is the job's name and N the
+// next free number (runs/NAME/sim/N if the job is `simulated`). Writes what it has decided into
+// setup.flags, which the nodes are given. Returns nothing if the run writes no files. Throws Error.
 //
 // If Config::resume names a run, that run continues in its own folder. If it names a single
-// checkpoint or a model, or if Config::folder is a different folder, a new run begins from there.
+// checkpoint or a saved model, or if Config::folder is a different folder, a new run begins from
+// there.
 std::optional<RunFolder> choose_run(NodeSetup& setup, bool simulated = false);
 // Calls Config::fetch_checkpoint, the user's function that copies a checkpoint from external
-// storage, unless the run has a checkpoint to resume from already. The node that `decides` resumes
-// from that copy; the others learn its choice in join_run().
+// storage, unless the run has a checkpoint to resume from already. `decides` is true on the one
+// node that chooses for all. That node resumes from its copy; the others learn its choice in
+// join_run().
 void fetch_checkpoint(NodeSetup& setup, bool decides);
 // Tells the *frontend* which folder was chosen, by calling Frontend::on_folder. A frontend is an
-// application with job files or a command line of its own, such as `hemiola train`.
+// application with configuration files or a command line of its own, such as `hemiola train`.
 void announce_folder(const NodeSetup& setup);
 
-// Finds the newest complete checkpoint in `from`, or in this run's folder if that is empty. Tells
-// `events` which one it is, and why newer ones are not used. Throws Error if there is none, or if
-// Frontend::check_resume refuses it.
+// Finds the newest complete checkpoint in the folder `from`, or in this run's folder if `from` is
+// an empty string. Logs to `events` which one it is, and why newer ones are not used. Throws Error
+// if there is none, or if Frontend::check_resume refuses it.
 ResumeFlags checkpoint_to_resume(const NodeSetup& setup, const std::string& from,
                                  EventStream& events);
 
-// If checkpoint.dir is set, makes `checkpoints` in the run's folder a link to where they are.
+// If the setting checkpoint.dir puts the checkpoints outside the run's folder, makes `checkpoints`
+// in that folder a symbolic link to them.
 void link_checkpoints(const EngineConfig& config, const Flags& flags);
 
-// This node enters a job whose first node has sent `text`, its description of the chosen run
-// (Membership::run), and updates `flags` from it. Returns false if `flags` already described that
-// run. Throws Error with the reason if the run cannot begin.
+// Called when this node joins a job. Updates `flags` from `text`, the description of the chosen run
+// that the job's first node has sent (Membership::run). Returns false if `flags` already described
+// that run. Throws Error with the reason if the run cannot begin.
 bool join_run(const EngineConfig& config, const std::string& text, Flags& flags);
 
 }  // namespace hemiola::runtime

@@ -1,13 +1,16 @@
-// A worker's part in what a run leaves on disk: checkpoints, the model and the summary. All workers
+// A worker's part in writing the files of a *run* (one execution of a training job): checkpoints,
+// the model and the *summary*, which is the file summary.json with the run's results. All workers
 // of the job make the same calls in the same order, while none of them trains.
 //
-// The job ends only when all nodes know that the results are there. So if the leader (the
+// The job ends only when all nodes know that these files are on disk. So if the leader (the
 // coordinating node) fails before that, the next leader writes them; and if a node fails after
 // that, nobody touches them again.
 //
-// A *pass* is one collective operation, as an entry of the job's progress log (operations.h). Here
-// it is usually a loop over blocks, the parts of the data that are assigned to workers. A
-// *generation* is the time between two changes of the membership (generation.h).
+// The job's *progress log* (operations.h) is the record, kept on all nodes, of the operations that
+// all workers perform together. Each such operation is called a *pass*. Here it is usually a loop
+// over *blocks*, the parts of the data that are assigned to workers. A *generation* is the time
+// between two changes of the job's set of nodes, and a WorkerGeneration (generation.h) is a
+// worker's connection to the job during that time.
 #pragma once
 
 #include <functional>
@@ -19,37 +22,40 @@
 
 namespace hemiola::runtime {
 
-// The positions of a finished block's values in the progress log: the hash of its BlockPlan (the
-// division of the data into blocks), its number of examples, and then the values that the user has
-// summed with Run::add().
+// The progress log has a list of numbers for each finished block, and these are positions in that
+// list: the hash of the BlockPlan (the division of the data into blocks), the block's number of
+// examples, and then the values, such as the loss, that the user's code has summed with Run::add().
 inline constexpr size_t kPlanInBlock = 0, kExamplesInBlock = 1, kFirstSumInBlock = 2;
 
 // The examples in the finished blocks of the log's current pass.
 double examples_done_in(const ProgressLog& log);
 
 // An evaluation is divided into numbered parts, and this returns those that this worker evaluates.
-// Under the scheme "rotate", in which partitions of rows move between nodes, they are parts whose
-// partitions are on its node. All workers call it.
+// Under the synchronisation method "rotate", in which groups of parameters move to the node that
+// needs them, these are parts whose parameters are on the worker's node. All workers call it.
 std::vector<uint32_t> local_parts(WorkerGeneration& generation, const Evaluation& evaluation);
 
 // Thread safety: belongs to the thread that runs the user's training code (the *program*) for one
 // worker.
 class RunFiles {
  public:
+  // `config` has the job's settings, `declared` the program's description of its model, and
+  // `position` says how far this worker has come in the program.
   RunFiles(const EngineConfig& config, const Declarations& declared,
            const ProgramPosition& position)
       : config_(config), declared_(declared), position_(position) {}
 
-  // Runs that must be reproducible bit by bit (sync.strict) can resume only between passes. For
-  // them this keeps the present state in memory, and a checkpoint within the pass that begins now
-  // writes that copy. Tables that take more than a quarter of a node's memory are not copied.
+  // Runs that must be reproducible bit by bit (the setting sync.strict) can resume only between
+  // passes. For them this keeps the present state in memory, and a checkpoint within the pass that
+  // begins now writes that copy. It makes no copy if the parameters take more than a quarter of a
+  // node's memory.
   void take_snapshot(WorkerGeneration& generation);
   // These write a checkpoint if one is due.
   void checkpoint_within_pass(WorkerGeneration& generation);
   void checkpoint_after_epoch(WorkerGeneration& generation, bool last);
   void checkpoint_between_steps(WorkerGeneration& generation);
-  // For programs without epochs. `previous_end` is when the pass before the one that has just
-  // finished ended, in seconds since the job began.
+  // The same for programs without epochs, when a pass has just finished. `previous_end` is the end
+  // of the pass before it, in seconds since the job began.
   void checkpoint_after_operation(WorkerGeneration& generation, double previous_end);
   // Returns when the checkpoint is on disk, or has failed.
   void checkpoint_now(WorkerGeneration& generation);
@@ -57,8 +63,9 @@ class RunFiles {
   // Saves the model as that of `epoch`. A disk error here does not end the run.
   void save_model(WorkerGeneration& generation, uint32_t epoch);
 
-  // Writes the last checkpoint, the model and the summary. Throws Error where that failed. A job
-  // that has stopped for lack of memory (memory_limit.h) writes only the checkpoint, and throws.
+  // Writes the last checkpoint, the model and the summary. `how` says whether the run has stopped
+  // early or done all its work. Throws Error in the workers in which writing has failed. A job that
+  // has stopped for lack of memory (memory_limit.h) writes only the checkpoint, and throws.
   void conclude(WorkerGeneration& generation, Concluded how);
 
   // Records the computing time per example of a block, for the summary.
@@ -67,9 +74,11 @@ class RunFiles {
   // The number of examples in the loop over blocks that the program is in; 0 in an evaluation and
   // outside of loops.
   uint64_t loop_examples = 0;
-  // The finished share of the last loop of steps() (step_loops.h); 1 in other programs.
+  // For a program that loops over a given number of training steps with steps() (step_loops.h): the
+  // share of its latest such loop that is finished. It is 1 in other programs.
   double share_of_steps = 1;
-  // Set if the program keeps its model in its own memory (step_loops.h).
+  // Returns the program's state for a checkpoint. It is set only if the program keeps its model in
+  // its own memory instead of in Hemiola's (step_loops.h).
   std::function<ProgramState()> program_state;
 
  private:
@@ -84,8 +93,8 @@ class RunFiles {
   PartialEpoch progress_beyond_last_epoch(WorkerGeneration& generation, bool saves) const;
   std::optional<Error> try_to_save(WorkerGeneration& generation, uint32_t epoch) const;
   // Repeats `attempt` on all workers until it succeeds on all: once after an ordinary error, and
-  // for up to cluster.patience_s if a disk is full. When it gives up, it throws the worker's own
-  // error, or returns false if only others had one.
+  // for up to the time in the setting cluster.patience_s if a disk is full. When it gives up, it
+  // throws the worker's own error, or returns false if only others had one.
   bool insist(WorkerGeneration& generation,
               const std::function<std::optional<Error>()>& attempt) const;
   void publish_summary(WorkerGeneration& generation, Concluded how) const;
@@ -95,7 +104,7 @@ class RunFiles {
   const EngineConfig& config_;
   const Declarations& declared_;
   const ProgramPosition& position_;
-  std::vector<double> block_costs_;  // the most recent ones
+  std::vector<double> block_costs_;  // the most recent values given to note_cost()
   size_t blocks_timed_ = 0;
   bool warned_of_snapshot_ = false;
 };

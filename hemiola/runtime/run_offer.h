@@ -1,5 +1,6 @@
-// How a node that does not share node 0's file system learns the name of the run folder, and gets
-// the checkpoint that it resumes from.
+// Lets a node that does not share node 0's file system learn which training run it takes part in,
+// and download the checkpoint from which that run resumes. A run is identified by a random id and
+// by its *folder*, the directory for its checkpoints and results.
 #pragma once
 
 #include <string>
@@ -10,8 +11,9 @@
 
 namespace hemiola::runtime {
 
-// While this exists, node 0 offers the identity of its run and the files of that checkpoint.
-// `flags` name the run's folder and the checkpoint.
+// While this exists, other nodes can download from node 0 the identity of its run and the files of
+// that checkpoint. `flags` holds what a node must know about a run besides the job's settings,
+// including the run's id, its folder and the path of the checkpoint.
 class RunOffer {
  public:
   explicit RunOffer(const Flags& flags);
@@ -29,10 +31,11 @@ class RunOffer {
 
 struct RemoteRun {
   Flags flags;              // as node 0 has chosen them, with a checkpoint that can be read here
-  bool sees_folder = true;  // the run's folder is the same as on node 0
+  bool sees_folder = true;  // this node can access node 0's folder of the run
 };
-// Asks node 0. `run_call` posts a request to this node's event loop and waits for it. If node 0 has
-// been restarted since, it offers nothing, and `flags` stay as they are.
+// Asks node 0 for its run, and downloads the checkpoint unless both nodes share the folder.
+// `run_call` posts a request to this node's event loop and waits for it. If node 0 has been
+// restarted since the run began, it offers nothing, and `flags` stay as they are.
 RemoteRun ask_for_run(const EngineConfig& config, const Flags& flags, const CallRunner& run_call);
 
 }  // namespace hemiola::runtime

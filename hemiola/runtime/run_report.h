@@ -1,6 +1,8 @@
-// What the leader (the node that coordinates the job) reports about a run: events for the
-// listeners, a line in metrics.jsonl for each epoch, and at the end summary.json. A node makes its
-// RunReport when it first becomes the leader.
+// What the leader (the node that coordinates the job) reports about a run, which is one execution
+// of a job. It emits events to the listeners, such as the terminal output and the user's callbacks.
+// It also writes a line to metrics.jsonl for each epoch, and at the end the *summary*, the run's
+// results in summary.json. Both files are in the run's output folder. A node makes its RunReport
+// when it first becomes the leader.
 #pragma once
 
 #include <functional>
@@ -22,36 +24,42 @@ class WorkerGeneration;
 // ended, the thread that shuts the node down makes them.
 class RunReport {
  public:
-  // `continues` says that the metrics.jsonl in the run's folder is from this same run. The callback
-  // `complete` may add to the summary before it is written. `declared` has what the user's training
-  // code has declared, such as its tables. `setup` and `declared` must outlive this. Throws Error
-  // if it cannot write.
+  // `flags` names the output folder and the checkpoint, if any, from which the run resumes.
+  // `continues` says that the metrics.jsonl in the output folder is from this same run. The
+  // callback `complete` may add to the summary before it is written. `declared` has what the user's
+  // training code has declared, such as its tables. `setup` and `declared` must outlive this.
+  // Throws Error if it cannot write.
   RunReport(const NodeSetup& setup, const Flags& flags, const Declarations& declared,
             bool simulated, bool continues, std::function<void(Summary&)> complete);
   ~RunReport() { free_reserve(); }
 
   EventStream& events() const { return *setup_.events; }
 
-  // From now on the run's record gets the metrics and the result. Both must outlive this.
+  // From now on the metrics and the result also go into the run's *record*, the measurements over
+  // time from which report.html is made. `recorder` collects the record, and `files` writes it.
+  // Both must outlive this object.
   void record_in(record::NodeRecorder& recorder, RecordFiles& files) {
     recorder_ = &recorder;
     record_files_ = &files;
   }
 
-  // Called at the start of the job and after each change of the set of nodes (generation.h).
+  // Called at the start of the job and after each change of the set of nodes. The time between two
+  // such changes is a *generation* (generation.h).
   void begin_generation(const WorkerGeneration& generation);
+  // These emit the current progress of the training, and points for the report's learning curves.
   void progress(const LiveState& state) { emit_and_record(Progress{state}); }
   void plot(const std::vector<Metric>& metrics) { emit_and_record(MetricsPlotted{metrics}); }
-  // `records` are those of all epochs so far; it skips the ones that it has already. With
-  // `announce_last` it emits an event for the last. `planned` is the planned number of epochs.
+  // Adds the results of epochs to metrics.jsonl and to the summary. `records` has one for each
+  // epoch so far, and those that were added before are skipped. With `announce_last` it emits an
+  // event for the last epoch. `planned` is the planned number of epochs.
   void add_records(std::span<const EpochRecord> records, bool announce_last, uint32_t planned);
   // This node begins to write about so many bytes of the model. A call with 0 says that the writing
   // has ended.
   void saving(uint64_t bytes);
-  // The model is on disk. `epoch` is the epoch in which Run::save() saved it, or 0 if it is the
-  // final model.
+  // The model is on disk. `epoch` is the epoch in which the training code saved it with
+  // Run::save(), or 0 if it is the final model.
   void saved(const std::string& folder, uint64_t bytes, uint32_t epoch);
-  // Training has ended. `seconds`: since it began.
+  // Training has ended after `seconds`. `saved_epoch` means the same as `epoch` in saved().
   void finished(std::span<const EpochRecord> records, RunTotals totals, double seconds,
                 uint32_t saved_epoch);
   // Whether finished() was called and no other leader has taken over since.
@@ -75,7 +83,7 @@ class RunReport {
   const Declarations& declared_;
   const Flags flags_;
   const std::function<void(Summary&)> complete_;
-  std::optional<MetricsFile> metrics_;  // nothing: the run writes no files
+  std::optional<MetricsFile> metrics_;  // empty if the run writes no files
   record::NodeRecorder* recorder_ = nullptr;
   RecordFiles* record_files_ = nullptr;
   Summary summary_;
@@ -87,15 +95,16 @@ class RunReport {
   int reserve_ = -1;
 };
 
-// For summaries: the synchronisation scheme, and the settings of [sync] that differ from their
-// defaults.
+// A text for the summary. It names the synchronisation scheme (how workers synchronise the model,
+// such as "ssp(3)"), followed by any non-default settings for the staleness of single tables and
+// for which nodes hold which rows.
 std::string sync_text(const SyncOptions& sync);
-// The same, unless training uses exact steps (fully synchronous ones; step_loops.h), which do not
-// use these settings.
+// The same, but "exact" if training uses exact steps (fully synchronous ones; step_loops.h), to
+// which these settings do not apply.
 std::string scheme_text(const EngineConfig& config, const Declarations& declared);
 
-// Warns that the run has finished before the node Faults::throwing_node reached the step at which
-// it was to throw an injected exception.
+// To test fault tolerance, a user can ask that a node throws an exception at a certain step
+// (Faults::throwing_node). This warns that the run has finished before the node reached that step.
 void warn_of_unreached_throw(const NodeSetup& setup);
 
 }  // namespace hemiola::runtime

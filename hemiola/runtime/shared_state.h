@@ -1,11 +1,13 @@
 // The parameters that all workers train, as one worker sees them in one generation.
 //
-// A synchronisation scheme either keeps each row in a table that is spread over the nodes, or gives
-// each worker a replica (a complete copy of the model) and averages the replicas. This interface
-// hides the difference from the rest of the runtime.
+// The *scheme* is the method by which workers synchronise the model. It either keeps the parameters
+// in *tables*, matrices whose rows are spread over the nodes, or gives each worker a replica (a
+// complete copy of the model) and averages the replicas. This interface hides the difference from
+// the rest of the runtime.
 //
 // A *generation* is the time between two changes of the job's set of nodes (generation.h). A *pass*
-// is one loop over the data or another collective operation (operations.h).
+// is one loop over the data, or another operation that all workers perform together, such as a
+// barrier (operations.h).
 #pragma once
 
 #include <functional>
@@ -30,8 +32,9 @@ class SharedState {
  public:
   virtual ~SharedState() = default;
 
-  // The user's program trains on training(). evaluation() may be read between end_pass() and the
-  // next step.
+  // training() gives the parameters that the user's program reads and updates in its steps.
+  // evaluation() gives the model to evaluate, which with replicas is their mean. It may be read
+  // between end_pass() and the next step.
   virtual Parameters& training() = 0;
   virtual Parameters& evaluation() = 0;
   // The worker's access to the tables; nullptr under the schemes that average replicas.
@@ -39,25 +42,27 @@ class SharedState {
 
   // Returns when all workers of the job have called it.
   virtual void barrier() = 0;
-  // Runs the program's hooks, its maintenance functions for the tables. All workers call it. Hooks
-  // run only under schemes with tables.
+  // Runs the program's hooks, its maintenance functions for the tables, for an occasion such as the
+  // end of an epoch. All workers call it. Hooks run only under schemes with tables.
   virtual void run_hooks(Hook::When) {}
-  // Seeds the samplers, which draw random keys, with this number, so that their draws do not depend
-  // on how earlier passes went.
+  // Begins the pass with this number. The number seeds the samplers, which draw random rows such as
+  // negative samples, so that their draws do not depend on earlier passes.
   virtual void begin_pass(uint32_t number) = 0;
   // Called when this worker has no work left in the pass. Returns when no worker has any;
   // evaluation() then contains everything that was learnt.
   virtual void end_pass() = 0;
 
-  // Returns a rising number that stands for all of this worker's updates so far. They survive the
-  // failure of this node once secured() has reached that number; with `wait`, secure() returns only
-  // then. Both return 0 where nothing protects the updates.
+  // secure() returns a sequence number that covers all of this worker's updates so far. Once
+  // secured() has reached that number, these updates survive the failure of this node. With `wait`,
+  // secure() returns only then. Both return 0 if the job keeps no backups of updates.
   virtual uint64_t secure(bool /*wait*/) { return 0; }
   virtual uint64_t secured() const { return 0; }
 
-  // Every worker calls it after end_pass() and before the whole model is read.
+  // Prepares the model for being read as a whole. With tables, it runs the hooks that precede
+  // saving. Every worker calls it after end_pass().
   virtual void gather() {}
-  // Throws NonFiniteValue unless this node's part of the model is finite. REQUIRES: gather().
+  // Throws NonFiniteValue unless this node's part of the model is finite. REQUIRES: gather() has
+  // been called.
   virtual void require_finite_model() = 0;
   // Puts the model into the rows of this node's tables, from which it is saved.
   virtual void copy_model_to_tables() = 0;
@@ -66,7 +71,8 @@ class SharedState {
   // The time that this worker was blocked by others, in steps and at the ends of passes.
   virtual Duration waited() const = 0;
   virtual Duration averaged() const = 0;  // the part of waited() that averaging took
-  virtual Duration stalled() const = 0;   // in the stalls that fault injection adds (StepCost)
+  // The time that this worker spent in artificial delays, which are injected to imitate stragglers.
+  virtual Duration stalled() const = 0;
 
   // How far the replicas were from their mean at the last end_pass(): this worker's squared
   // distance from it, and the mean's squared length. Zeros under schemes with tables.
@@ -77,14 +83,18 @@ class SharedState {
   // A hash of this worker's replica at the last end_pass(), under schemes that keep all replicas
   // equal bit by bit.
   virtual std::optional<uint64_t> fingerprint() const { return {}; }
-  // Averaging schemes: how many changes by others each step of this worker has missed.
+  // With replicas: a histogram of this worker's steps by their *delay*, which is how often
+  // exchanges with other workers changed its replica while the step was being computed.
   virtual DelayHistogram delays() const { return {}; }
-  // The rounds of averaging that ended on this node, counted by the reason why they ended.
+  // The number of averaging exchanges (*rounds*) that have ended on this node, for each reason for
+  // ending, such as "all were ready".
   virtual std::map<std::string, uint64_t> rounds() const { return {}; }
 };
 
-// `replicas` is nullptr under schemes with tables. `after_step` is called after each step with its
-// number of examples.
+// `replicas` is nullptr under schemes with tables. `declared` is what the program has declared,
+// such as its tables and hooks. `port` is the worker's interface to its node, and `cost` describes
+// the simulated time and the injected faults of a step. `after_step` is called after each step with
+// its number of examples.
 std::unique_ptr<SharedState> make_shared_state(TableSet& tables, ReplicaSet* replicas,
                                                const Declarations& declared, WorkerPort& port,
                                                const StepCost& cost,

@@ -1,5 +1,6 @@
-// One process of a node in the simulator. simulate() makes one for every start of a node; tests
-// that need their own World (the simulated network and clock) use it directly.
+// One process of a node in the simulator, which runs all nodes of a training job in one real
+// process, in virtual time. simulate() makes a SimulatedNode for every start of a node; tests that
+// need their own World (the simulated network and clock) use it directly.
 #pragma once
 
 #include <functional>
@@ -16,25 +17,31 @@ ClusterOptions simulated_cluster(const EngineConfig& config, NodeId self, uint64
 class SimulatedNode {
  public:
   struct Options {
-    ClusterOptions cluster;
-    // Asks this node to leave the job.
+    ClusterOptions cluster;  // usually from simulated_cluster()
+    // Called to make this node leave the job gracefully.
     std::function<void()> leave = {};
+    // Returns the node's totals of messages, bytes sent and processor time, for the final results.
     std::function<NodeCounters()> counters = {};
-    // The simulator's time. If it is set, the run is recorded (record/record.h).
+    // Returns the simulator's time. If it is set, the node collects the measurements over time from
+    // which the performance report is made (record/record.h).
     std::function<Instant()> now = {};
+    // A deliberate defect in the collection of these measurements, with which a test shows that it
+    // would notice such a defect.
     record::RecordSabotage record_sabotage = {};
-    // How this node takes part in the run, for example whether it joins late.
+    // How this node takes part in the job, for example whether it joins after training has begun.
     Node::Attachment attachment = {};
   };
 
-  // Runs `work` in each worker until it has declared its tables and model. Throws what it has
-  // thrown until then. `setup` must outlive this.
+  // `work` is the training program, and its argument is a worker's handle on Hemiola's API. The
+  // constructor runs it in each worker until it has declared its parameter tables and its model,
+  // and rethrows any exception that it throws before that. `setup` has the job's configuration, and
+  // must outlive this object.
   SimulatedNode(const NodeSetup& setup, std::function<void(Run&)> work, Options options);
   // REQUIRES: the World is destroyed, or has ended.
   ~SimulatedNode();
 
   // What World::add_node() needs: the node's state machines, and the function that each of its
-  // workers runs.
+  // workers runs. `port` is a worker's interface to these state machines.
   std::unique_ptr<NodeCore> take_core() { return std::move(core_); }
   void serve(WorkerPort& port) { node_.serve(port); }
 

@@ -1,5 +1,6 @@
 // For tests: a job of one node and one worker, which runs in the calling thread, with neither
-// sockets nor the simulator. post() returns when the call is answered.
+// sockets nor the cluster simulator. SoloPort::post() handles a request of the worker completely
+// before it returns.
 #pragma once
 
 #include <memory>
@@ -15,7 +16,8 @@
 namespace hemiola::runtime {
 
 // A WorkerPort is a worker's interface to its node. Through it the worker posts calls (requests) to
-// the node's state machines, such as those for the cluster and for the parameter tables.
+// the node's state machines, such as the one that manages the job's set of nodes (`cluster`) and
+// the one that serves the matrices of parameters (`table`).
 class SoloPort : public WorkerPort {
  public:
   explicit SoloPort(TableSet& tables) : core_(NodeId{0}) {
@@ -38,6 +40,7 @@ class SoloPort : public WorkerPort {
     HEMIOLA_CHECK(call.done);
     if (!call.error.empty()) throw Error(call.error);
   }
+  // Time is simulated: it advances only by spend(), which accounts for computation, and by sleep().
   Instant now() override { return time_; }
   void spend(Duration cost) override { time_ = time_ + cost; }
   void sleep(Duration time) override { time_ = time_ + time; }

@@ -1,7 +1,8 @@
-// A user's training program that takes exact steps (synchronous data-parallel steps, see
-// step_loops.h) keeps its model in its own memory. When that state goes to another node or into a
-// checkpoint, the runtime adds this note. It says where in the program the state was saved, and
-// holds what a process needs to replay the program up to there.
+// A user's training program that takes *exact steps* keeps its model in its own memory. These are
+// synchronous data-parallel steps whose result does not depend on the number of nodes
+// (step_loops.h). When the program's state goes to another node or into a checkpoint, the runtime
+// adds this note. It says where in the program the state was saved, and holds what a process needs
+// to catch up by running the program again up to there.
 #pragma once
 
 #include <cstdint>
@@ -14,20 +15,23 @@
 namespace hemiola::runtime {
 
 struct StateNote {
-  uint64_t model_digest = 0;   // as digest_of()
-  uint32_t pass = 0;           // how many collective operations, such as sum(), were complete
-  steps::OpenStep open;        // the first step that was not complete
-  uint32_t micro_batches = 0;  // how many that step has, if the program had reached it
-  // The state was saved directly after the last collective operation. Otherwise it was saved when
-  // the program had come to the next step or operation.
+  uint64_t model_digest = 0;  // the result of digest_of()
+  uint32_t pass = 0;          // how many collective operations, such as sum(), were complete
+  steps::OpenStep open;       // the first step that was not complete
+  // The number of micro-batches (parts of the batch) of that step, if the program had reached it.
+  uint32_t micro_batches = 0;
+  // If true, the state was saved directly after the last collective operation. Otherwise it was
+  // saved when the program had come to the next step or operation.
   bool follows_operation = false;
-  steps::StepOutcome last_step;  // the results, other than tensors, of the last complete step
+  // The results of the last complete step, except for the summed tensors.
+  steps::StepOutcome last_step;
   // Snapshots of the program's loop counters and variables that the other nodes have not got yet.
   std::vector<RestartPoint> restart_points;
 };
 
-// A hash of the tensors and the identity of a model, which must be the same in a checkpoint and in
-// the program that resumes from it.
+// A hash of the names and sizes of a model's tensors, and of ExactModel::identity, a text in which
+// the program describes the model. The hash must be the same in a checkpoint and in the program
+// that resumes from it.
 uint64_t digest_of(const ExactModel& model);
 
 std::string encode_state_note(const StateNote& note);

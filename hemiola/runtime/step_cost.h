@@ -1,7 +1,8 @@
 // Artificial costs and faults that are added to each training step.
 //
-// Computation takes no virtual time in the simulator, so each step is charged a fixed time per
-// example. Fault injection can also make steps stall at random, or make one of them throw.
+// The simulator runs a whole job in one process and in virtual time. Computation takes none of that
+// time by itself, so each step is charged a fixed time per example. Fault injection can also make
+// steps stall at random, or make one of them throw.
 #pragma once
 
 #include <functional>
@@ -24,13 +25,15 @@ struct StepCost {
 // Thread safety: belongs to one worker.
 class StepCharges {
  public:
-  // step() first calls after_step with the number of examples.
+  // `port` is the worker's interface to its node, through which it sleeps and spends virtual time.
   StepCharges(WorkerPort& port, const StepCost& cost, std::function<void(size_t)> after_step)
       : port_(port),
         cost_(cost),
         chance_(mix(cost.seed, port.worker().value)),
         after_step_(std::move(after_step)) {}
 
+  // Ends a step of so many examples: calls `after_step` with that number, and then applies the
+  // costs and faults.
   void step(size_t examples);
 
   // The total time spent in injected stalls.

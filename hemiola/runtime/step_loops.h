@@ -1,22 +1,30 @@
-// Implements ExactSteps for the user's program, on top of the calls of steps/calls.h. An *exact
-// step* is a data-parallel step whose result does not depend on which nodes compute it. Its batch
-// is cut into *micro-batches*, and the nodes sum their gradients.
+// Implements ExactSteps, the interface through which the user's training code (the *program*) loops
+// over steps with steps(). It does so by sending the requests of steps/calls.h to the worker's
+// node. An *exact step* is a data-parallel step whose result does not depend on which nodes compute
+// it. Its batch is cut into *micro-batches*, and the nodes sum their gradients.
 //
-// The job's progress log records each collective operation (operations.h). Steps are not in it,
-// because the nodes commit them without their programs. A worker's position is therefore a pair:
-// the collective operations and the steps that it has completed. Each iteration of steps() makes a
-// restart point, a snapshot of the program's position and variables (restartable_loops.h), so a new
-// process replays at most one step.
+// The job's *progress log*, of which every node has a copy, records each collective operation, such
+// as a barrier, that the workers have completed together (operations.h). Steps are not in it,
+// because the nodes *commit* a step (agree that its sum is final) without involving their programs.
+// A worker's position is therefore a pair: the collective operations and the steps that it has
+// completed. Each iteration of steps() makes a restart point, a snapshot of the program's position
+// and variables (restartable_loops.h), so a new process, which joins the job or resumes it from a
+// checkpoint, replays at most one step.
 //
 // A new process catches up by replaying the program with a model that is out of date. It must
-// therefore load the current state at exactly the position at which that was saved. A peer saves
-// the state at the first step or collective operation that the job has not completed, and the new
-// process keeps it until it gets there. A checkpoint is written either at such a position too, or
-// directly after a collective operation.
+// therefore load the current *state* (the model and its optimiser) at exactly the position at which
+// that was saved. A peer saves the state at the first step or collective operation that the job has
+// not completed, and the new process keeps it until it gets there. A checkpoint is written either
+// at such a position too, or directly after a collective operation.
 //
-// Under an averaging scheme the steps are *local* (local_steps.h), after the scheme's warm start.
-// The programs are then at different steps, and meet only at collective operations. A new process
-// gets its state at one of these, and the job makes a pause between two steps for that purpose.
+// Under a synchronisation method that averages models, such as gossip or DiLoCo, the steps are
+// *local*: each worker updates its own copy of the model without waiting for a sum (local_steps.h).
+// DiLoCo first makes some exact steps, its *warm start*. During local steps the programs may be at
+// different steps, and meet only at collective operations. A new process gets its state at one of
+// these, and the job inserts an empty one, a *pause*, between two steps for that purpose.
+//
+// A *generation* is the time between two changes of the job's set of nodes, and a WorkerGeneration
+// is a worker's connection to the job during that time.
 #pragma once
 
 #include <cstdint>
@@ -40,14 +48,19 @@ class StepLoops {
   // One loop of steps().
   struct Cursor {
     uint32_t number = 0;  // how many loops of steps() the job has begun before it
-    uint32_t id = 0;      // of its restart points
+    uint32_t id = 0;      // identifies the loop in its restart points
     // The number of its steps, and the index of the current one.
     uint32_t count = 0;
     uint32_t index = 0;
-    bool is_open = false;
+    bool is_open = false;      // it has begun and not yet ended
     size_t epoch_records = 0;  // the number of recorded epochs when it began; identifies its epoch
   };
 
+  // `model` has the program's functions that save and load its state, and `sync` says how workers
+  // synchronise. The other arguments are parts of the same worker: `slot` provides its current
+  // WorkerGeneration, `operations` runs collective operations, `loops` makes restart points,
+  // `files` writes checkpoints, `replicas` averages the model after local steps, and `meter`
+  // measures time.
   StepLoops(ExactModel model, const SyncOptions& sync, WorkerSlot& slot, ProgramPosition& position,
             Operations& operations, RestartableLoops& loops, RunFiles& files,
             ProgramReplicas& replicas, MeteredWorker& meter);
@@ -56,10 +69,11 @@ class StepLoops {
   // needs the job.
   void fetch_state(WorkerGeneration& generation);
 
-  // Both return the step that begins; nothing if the loop is over.
+  // Both return the index of the step that begins, or nothing if the loop is over.
   std::optional<uint64_t> first_step(Cursor& loop, uint64_t count);
   std::optional<uint64_t> next_step(Cursor& loop);
-  // The loop is destroyed. If it is still open, the program has left it with `break`.
+  // Called when the program's loop object is destroyed. If it is still open, the program has left
+  // it with `break`.
   void leave_steps(Cursor& loop);
 
   // Both return the micro-batch to compute; nothing if the step is committed.
@@ -87,7 +101,8 @@ class StepLoops {
     bool was_previewed = false;
   };
 
-  // Lets a resumed program train beyond the steps that the earlier run has made.
+  // Lets a program that has resumed from a checkpoint train for more steps than the run that wrote
+  // it.
   void extend_resumed_run(WorkerGeneration& generation);
   std::optional<uint64_t> begin_step(Cursor& loop);
   void make_restart_point(const Cursor& loop);
@@ -104,10 +119,11 @@ class StepLoops {
   void end_step(steps::StepOutcome outcome);
   void report_progress(WorkerGeneration& generation);
 
-  // Waits for the other workers' programs at the current position, once after each change of the
-  // membership (steps/meeting.h). Returns false if that is a step which the job has committed
-  // already.
+  // Waits for the other workers' programs at the current position, and does so again after each
+  // change of the set of nodes (steps/meeting.h). Returns false if the position is a step which the
+  // job has committed already.
   bool meet(WorkerGeneration& generation);
+  // The message by which meet() announces this position.
   steps::Arrival arrival(WorkerGeneration& generation) const;
   // Sends this program's state to the nodes that need it.
   void give_state(WorkerGeneration& generation);
@@ -122,14 +138,15 @@ class StepLoops {
   ProgramPosition& position_;
   Operations& operations_;
   RestartableLoops& loops_;
-  steps::NodeSteps* node_ = nullptr;  // from the first attempt on
+  // The node's part of the protocol, such as its sums of gradients. It is set by fetch_state().
+  steps::NodeSteps* node_ = nullptr;
 
   std::optional<Pending> pending_;
   bool has_compared_model_ = false;  // with the other nodes, since this process began
   double last_pause_ = 0;            // in seconds since the job began
 
-  // Whether the job left the last loop that this process has skipped with a `break`, which this
-  // process has therefore not executed.
+  // A new process skips the loops that the job has finished. This flag says that the other programs
+  // left the last such loop with a `break`, which this process has therefore not executed.
   bool skipped_a_break_ = false;
 
   Cursor current_;
@@ -142,7 +159,9 @@ class StepLoops {
   ProgramReplicas& replicas_;
   MeteredWorker& meter_;
   LocalSteps local_;
-  bool has_stepped_in_epoch_ = false;  // since the tallies of local steps were last added up
+  // Whether the worker has made a local step in an epoch since the workers last added up their
+  // counts of examples and their losses.
+  bool has_stepped_in_epoch_ = false;
 };
 
 }  // namespace hemiola::runtime

@@ -1,7 +1,8 @@
 // Implements Parameters, the interface through which training code gets pointers to the model's
 // rows (core/parameters.h describes the methods). This version is for the synchronisation schemes
-// that spread rows over the nodes, as a parameter server does. It forwards to the worker's Client
-// of the distributed tables.
+// that spread rows over the nodes, as a parameter server does. It forwards each call to the
+// worker's Client, which reads and updates the distributed tables (matrices of parameters). A key
+// is the number of a row.
 #pragma once
 
 #include <algorithm>
@@ -17,13 +18,15 @@ namespace hemiola::runtime {
 // Thread safety: belongs to one worker.
 class TableParameters : public Parameters {
  public:
-  // Each step() advances the worker's clock, by which staleness is measured. `port` is the worker's
-  // interface to its node, and `cost` holds the simulated computing time and the injected faults of
-  // a step. `after_step` is called with each step's number of examples.
+  // Each step() advances the worker's clock, the count of its steps by which staleness is measured.
+  // `port` is the worker's interface to its node, and `cost` holds the simulated computing time and
+  // the injected faults of a step. `after_step` is called with each step's number of examples.
   TableParameters(Client& client, WorkerPort& port, const StepCost& cost,
                   std::function<void(size_t)> after_step);
 
+  // The whole table as one array, if all its rows are on this node and never move.
   std::optional<Direct> direct(TableId table) override { return client_.direct(table); }
+  // Sets out[i] to the row of keys[i]. The pointers are valid until step() or release_rows().
   void rows(TableId table, std::span<const Key> keys, Access access,
             std::span<float*> out) override {
     client_.rows(table, keys, access, out);
@@ -32,15 +35,19 @@ class TableParameters : public Parameters {
   void copy_rows(TableId table, std::span<const Key> keys, size_t, std::span<float> out) override {
     client_.pull(table, keys, out);
   }
+  // Announces that the steps first .. last - 1, where 0 is the current one, will need these rows.
   void prefetch(TableId table, std::span<const Key> keys, uint32_t first, uint32_t last) override {
     client_.intend(table, keys, from_now(first), from_now(last));
   }
+  // Announces that those steps will draw `n` random keys, such as negative samples, from the
+  // distribution number `sampler`. The result identifies the request, whose keys sample() gives.
   Samples prepare_sample(uint32_t sampler, uint32_t n, uint32_t first, uint32_t last) override {
     return {client_.prepare_sample(sampler, n, from_now(first), from_now(last)).ticket};
   }
   void sample(Samples samples, std::span<Key> keys) override {
     client_.sample({samples.ticket}, keys);
   }
+  // The spin locks that a worker holds while it changes a row.
   Latches& latches(TableId table) override { return client_.latches(table); }
   void step(size_t examples) override;
 
@@ -48,12 +55,13 @@ class TableParameters : public Parameters {
   Duration stalled() const { return charges_.stalled(); }
 
  private:
+  // What the worker's clock will be after so many more steps.
   Clock from_now(uint32_t steps) const {
     return client_.clock() + static_cast<int32_t>(std::min<uint32_t>(steps, 1U << 30));
   }
 
   Client& client_;
-  StepCharges charges_;
+  StepCharges charges_;  // applies `cost` to each step
 };
 
 }  // namespace hemiola::runtime

@@ -1,10 +1,11 @@
-// Extends the cluster state machine, which tracks the job's members, with two things that real runs
-// need and simulated ones do not.
+// Extends the cluster state machine, which tracks the nodes of a training job, with two things that
+// real jobs need and simulated ones do not.
 //
-// Heartbeats distribute how long each node's workers have been blocked,
-// and the node for which the others keep waiting is reported as a straggler. If all of them keep
-// waiting, the run is reported as bound by communication. It also calls
-// `on_blocked` when the job cannot continue, so that the node can write an emergency checkpoint.
+// First, it tells the user why training is slow. Heartbeats say how long each node's workers have
+// waited, and the node for which the others keep waiting is reported as a straggler. If all nodes
+// keep waiting, communication is reported as the bottleneck. Second, it calls `on_blocked` when the
+// job cannot continue because failed nodes cannot be removed from it, so that this node can write
+// an emergency checkpoint of what it still has.
 #pragma once
 
 #include <atomic>
@@ -20,7 +21,8 @@ namespace hemiola::runtime {
 
 class WatchedCluster final : public ClusterStateMachine {
  public:
-  // `recorder` measures the workers. It and `events` must outlive this.
+  // `recorder` measures how long the workers wait, and `events` receives the reports for the user.
+  // Both must outlive this.
   WatchedCluster(const ClusterOptions& options, EventStream& events,
                  const record::NodeRecorder& recorder)
       : ClusterStateMachine(options),
@@ -32,19 +34,22 @@ class WatchedCluster final : public ClusterStateMachine {
 
   std::function<void(BlockedJob)> on_blocked;  // called in the event loop's thread
   std::atomic<bool> reports_stragglers{true};
-  // These two describe the model, and must be set before the node reports that it has loaded its
-  // data (the event Prepared).
-  SharingOfModel sharing;        // how nodes share it, for the tuning hints of a slow run
-  uint64_t averaged_values = 0;  // floats in the replicas of this node
+  // `sharing` and `averaged_values` must be set before the node reports that it has loaded its data
+  // (the event Prepared). `sharing` says how the workers synchronise the model, and decides the
+  // advice that the user gets if communication is the bottleneck.
+  SharingOfModel sharing;
+  // The number of floats in this node's replicas. The node sends no heartbeat while it copies or
+  // compresses a replica, so a large number extends the time for which it may be silent.
+  uint64_t averaged_values = 0;
   // Whether this class emits the event StopRequested at the next request to stop the job. The
-  // thread that receives signals must not emit it, because a listener may block, and a second
-  // signal must still end the process.
+  // thread that receives signals must not emit it, because a listener of `events` may block, and a
+  // second signal must still end the process.
   bool reports_stop_request = false;
 
  private:
   void sample_waits(Instant now);
 
-  const Duration heartbeat_;
+  const Duration heartbeat_;  // the time between two heartbeats
   EventStream& events_;
   const record::NodeRecorder& recorder_;
   Instant last_sample_;

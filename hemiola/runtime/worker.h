@@ -1,9 +1,12 @@
-// One worker of a node: the implementation of a Run, the object through which the user's program
-// calls the engine. It puts together the parts that implement the public calls.
+// One worker of a node: the implementation of a Run, the object through which the user's training
+// code (the *program*) calls Hemiola's library (the *engine*). It puts together the parts that
+// implement the methods of Run. A *table* is a matrix of parameters that the engine stores.
 //
 // A worker has two sides, which worker_slot.h explains. The *program's side* is the thread that
 // runs the user's program. The *engine's side* is a thread that is started anew in each
-// *generation*, that is, whenever a node has failed, left or joined.
+// *generation*, that is, whenever a node has failed, left or joined. It only provides the worker's
+// connection to the job for that generation, a WorkerGeneration, and waits while the program's side
+// uses it.
 #pragma once
 
 #include <exception>
@@ -26,27 +29,34 @@ struct WorkerHost {
   std::function<void()> leave;  // asks for this node to leave the job gracefully
 };
 
-// Throws `failure` if it is set and is not an Error. For an Error the caller reports the job's own
-// outcome instead, because that also names the node.
+// Throws `failure` if it is set and is not an Error, the engine's own exception type. For an Error
+// the caller instead reports the failure with which the whole job has ended, because that also
+// names the node.
 void rethrow_unless_error(const std::exception_ptr& failure);
 
 class Worker {
  public:
-  // `setup` must outlive it. `id` is the worker's number in the job.
+  // `setup` has the node's settings, and must outlive this object. `id` is the worker's number in
+  // the job.
   Worker(const NodeSetup& setup, uint32_t id, WorkerHost host, MeteredWorker its_meter);
 
   // The program's side.
 
-  // Runs `work` and finishes the run. If that fails, it fails the job and waits for its end.
+  // Runs the program `work`, and then finish(). If that fails, it fails the job and waits for its
+  // end.
   void run_program(const std::function<void(Run&)>& work);
+  // Waits for all workers, and saves the model and the results of the training.
   Result finish();
-  // Returns when the job is over for this node.
+  // Reports that the program has failed. Returns when the job is over for this node.
   void fail(const std::exception& error);
-  // Sets up synchronous training of a model that the program keeps itself (exact_steps.h).
+  // Sets up synchronous training of a model that the program keeps itself. The steps are *exact* in
+  // that their result depends neither on the number of nodes nor on failures (exact_steps.h).
   StepLoops& add_exact_steps(ExactModel model);
   // One worker of the job runs `action` while the others wait.
   void once(const std::function<void()>& action);
+  // Writes a checkpoint now, in addition to the periodic ones.
   void checkpoint();
+  // Saves the tables as the trained model now, in place of an earlier one.
   void save();
   // Calls `query` with the current WorkerGeneration and returns its result. It is repeated if the
   // generation ends meanwhile.
@@ -57,7 +67,8 @@ class Worker {
     return answer;
   }
 
-  // The engine's side. Returns when the generation has ended.
+  // The engine's side. `port` is the worker's interface to its node's event loop, and `node` is
+  // what the node's workers share in this generation. Returns when the generation has ended.
   void serve(WorkerPort& port, NodeGeneration& node);
 
   // After run_program(), `result` is set if the program has finished, and `failure` if it has
@@ -67,22 +78,23 @@ class Worker {
 
   const NodeSetup& setup;
   const uint32_t id;
-  Declarations declared;
-  ProgramPosition position;
-  MeteredWorker meter;
-  WorkerSlot slot;
-  RowCopies rows;
-  ProgramReplicas replicas;
-  RunFiles files;
-  ExpirySchedule expiry;
-  Operations operations;
-  BlockLoops blocks;
-  RestartableLoops loops;
-  std::optional<StepLoops> steps;
+  Declarations declared;           // the tables and the model that the program has declared
+  ProgramPosition position;        // how far the program has come
+  MeteredWorker meter;             // measures how the worker spends its time
+  WorkerSlot slot;                 // where the engine's side puts the WorkerGeneration
+  RowCopies rows;                  // copies rows between the tables and the program's memory
+  ProgramReplicas replicas;        // has the program's copy of the model averaged with others
+  RunFiles files;                  // writes checkpoints, the model and the results
+  ExpirySchedule expiry;           // decides when to remove rows that are no longer updated
+  Operations operations;           // collective operations, such as sums and barriers
+  BlockLoops blocks;               // loops over the parts of the data that the leader assigns
+  RestartableLoops loops;          // loops, such as over epochs, that a new process can resume
+  std::optional<StepLoops> steps;  // set by add_exact_steps()
 
  private:
-  // Makes this node leave the job, because as a replacement process it cannot replay the program
-  // correctly. Throws Error instead if too few nodes would remain.
+  // A process that replaces a failed one runs the program from the top to catch up with the others.
+  // If it reads a table on the way, it would get newer values than they did, so this makes its node
+  // leave the job. Throws Error instead if too few nodes would remain.
   [[noreturn]] void withdraw(WorkerGeneration& generation);
 
   const WorkerHost host_;

@@ -1,21 +1,22 @@
-// Connects the user's program, which runs once from start to end, to the engine, which starts anew
-// whenever a node fails, leaves or joins.
+// Connects the user's program, which runs once from start to end, to the engine (Hemiola's runtime
+// on this node), which restarts its workers whenever a node fails, leaves or joins.
 //
-// The time between two such changes of the membership is a *generation* (generation.h). The
-// *driver* is what runs a node's event loop and its threads: net::Node on real sockets, or the
-// simulator. In every generation it starts a new thread for each worker, but a user's program
-// cannot be started again. So a worker has two sides:
+// The time between two such changes of the membership (the set of nodes) is a *generation*
+// (generation.h). The *driver* is what runs a node's event loop and its threads: net::Node on real
+// sockets, or the simulator, which runs a whole job in one thread. In every generation it starts a
+// new thread for each worker, but a user's program cannot be started again. So a worker has two
+// sides:
 //
 //   the engine's side    the driver's thread, which lasts for one generation
 //   the program's side   the thread that runs the user's program, for the whole job
 //
-// The engine's side only puts its WorkerGeneration, the worker's connection to the job, into this
-// slot and waits. The program's side borrows it for one *attempt* at a time. An attempt is a call
-// of a function that needs the engine, for example to read some rows of parameters. If the
-// generation ends meanwhile, the attempt is aborted and can be repeated in the next generation. The
-// exception that aborts it is JobEnded, which despite its name is also thrown when only the
-// generation ends. Between attempts the program holds nothing of the engine, so the membership can
-// change while it computes.
+// The engine's side only puts its WorkerGeneration, the worker's connection to the job, into the
+// WorkerSlot and waits. The program's side uses that connection for one *attempt* at a time. An
+// attempt is a call of a function that needs the engine, for example to read some rows of
+// parameters. If the generation ends meanwhile, the attempt is aborted and can be repeated in the
+// next generation. The exception that aborts it is JobEnded, which despite its name is also thrown
+// when only the generation ends. Between attempts the program holds no pointer into the engine and
+// no lock, so the membership can change while it computes.
 //
 // On real nodes the two sides are threads. In the simulator they are fibers (coroutines with their
 // own stacks), and the engine's side resumes the program's, so there is no thread and no lock.
@@ -43,8 +44,9 @@ class WorkerSlot {
  public:
   using Attempt = std::function<void(WorkerGeneration&)>;
 
-  // When the program first needs the job, its side calls `check` and then `before_first_attempt`.
-  // If `check` throws, the slot stays unused. `meter` must outlive this.
+  // Before the program's first attempt, the program's side calls `check`, which validates what the
+  // program has set up, and then `before_first_attempt`. If `check` throws, was_used() stays false.
+  // `meter` measures how the worker spends its time, and must outlive this object.
   WorkerSlot(MeteredWorker& meter, std::function<void()> check,
              std::function<void()> before_first_attempt);
   ~WorkerSlot();
@@ -60,8 +62,8 @@ class WorkerSlot {
     while (!try_once(attempt)) {
     }
   }
-  bool was_used() const { return used_; }  // the program has begun its first attempt
-  bool is_closed() const { return is_closed_; }
+  bool was_used() const { return used_; }        // the program has begun its first attempt
+  bool is_closed() const { return is_closed_; }  // close() has been called
 
   // The engine's side.
 
@@ -81,13 +83,13 @@ class WorkerSlot {
   const std::function<void()> check_, before_first_attempt_;
   bool used_ = false, has_had_generation_ = false;
   WorkerGeneration* in_use_ = nullptr;  // during an attempt
-  std::unique_ptr<sim::Fiber> fiber_;
+  std::unique_ptr<sim::Fiber> fiber_;   // runs the program; only in the simulator
 
   // On real nodes the program's side holds this mutex during an attempt, so offer() can wait for
   // the end of the attempt by locking it. The simulator does not need it.
   std::mutex mutex_;
-  std::condition_variable changed_;
-  std::atomic<WorkerGeneration*> offered_ = nullptr;
+  std::condition_variable changed_;                   // signals a change of `offered_` or `closed_`
+  std::atomic<WorkerGeneration*> offered_ = nullptr;  // the argument of offer() while it is usable
   // The argument of close().
   std::optional<Error> closed_;
   std::atomic<bool> is_closed_ = false;

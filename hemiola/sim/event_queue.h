@@ -1,4 +1,5 @@
-// The simulator's priority queue. The earliest event comes first, and a random number from the seed
+// The priority queue of the discrete-event simulator, which runs a whole cluster in virtual time.
+// The earliest event comes first, and a random number (`tie`), derived from the simulation's seed,
 // decides the order of events at the same instant.
 #pragma once
 

@@ -1,6 +1,6 @@
-// The faults that can be injected into a simulation. A test lists them in WorldOptions::faults, or
-// draws a random schedule from a seed with swizzle(), which is named after the same technique in
-// FoundationDB's simulator.
+// The faults that can be injected into the simulation of a training cluster. A test lists them in
+// the simulator's options (WorldOptions::faults), or draws a random schedule from a seed with
+// swizzle(), which is named after the same technique in FoundationDB's simulator.
 #pragma once
 
 #include <cstdint>
@@ -40,7 +40,8 @@ struct Fault {
 };
 
 // Breaks the connection and loses the messages in flight, in both directions. Both ends get the
-// event PeerLost, and after the span the event PeerUp with again = true.
+// event PeerLost, and after the span the event PeerUp, whose flag `again` marks it as a
+// reconnection.
 Fault drop_link(Instant at, NodeId a, NodeId b, Duration span);
 // Holds back messages from `from` to `to` during the span, then delivers them in order. Neither end
 // gets an event. If the span is kWithoutEnd, they never arrive.
@@ -55,13 +56,14 @@ Fault slow(Instant at, NodeId node, Duration span, double factor);
 // Ends the node's process, workers included; connected peers get PeerLost.
 Fault kill(Instant at, NodeId node);
 
-// If the node is gone, starts a new process in its place (made by WorldOptions::reborn).
+// If the node is gone, starts a new process in its place (the test supplies it through the callback
+// WorldOptions::reborn).
 Fault restart(Instant at, NodeId node);
 // `a` loses the connection at once, but `b` notices only after the span: until then its messages
-// are lost, and it refuses new connections from `a` because it believes in the old one.
+// are lost, and it refuses new connections from `a` because it considers the old one still open.
 Fault half_open(Instant at, NodeId a, NodeId b, Duration span);
 // The membership store (the external service that records which nodes are in the job) does not
-// answer during the span, and proposals of a new membership are lost.
+// answer during the span, and requests to store a new membership (list of nodes) are lost.
 Fault store_away(Instant at, Duration span);
 
 // The membership store loses the membership, as if there had never been one.
@@ -95,8 +97,8 @@ struct SwizzleOptions {
 };
 
 // Returns a random schedule in order of time; equal arguments give equal schedules. Besides single
-// faults it may contain a burst, in which the links of a random subset of the nodes are clogged in
-// one order and released in another.
+// faults it may contain a burst, in which the links of a random subset of the nodes are clogged one
+// after the other, and then return to normal in a different order.
 std::vector<Fault> swizzle(uint64_t seed, const SwizzleOptions& options);
 
 }  // namespace hemiola::sim

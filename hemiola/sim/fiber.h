@@ -1,12 +1,13 @@
-// A function that runs on a stack of its own, and that can be suspended and resumed. The simulator
-// uses fibers to run the blocking code of many workers in one thread, in a reproducible order.
+// A function that runs on a stack of its own, and that can be suspended and resumed. The simulator,
+// which runs a whole distributed job in one process, uses fibers to run the blocking code of many
+// workers in one thread, in a reproducible order.
 //
 // Fibers may be nested. The body of an outer fiber may resume an inner one, and code on the inner
 // stack may call outer.yield(). That suspends both, and the next outer.resume() continues on the
 // inner stack. An inner fiber that has yielded may later be resumed from a different outer fiber.
 //
-// Thread safety: one thread creates, resumes and destroys a fiber. The sanitizers are told of every
-// switch.
+// Thread safety: one thread creates, resumes and destroys a fiber. AddressSanitizer and
+// ThreadSanitizer are told of every switch between stacks.
 #pragma once
 
 #include <cstddef>
@@ -17,10 +18,10 @@ namespace hemiola::sim {
 
 class Fiber {
  public:
-  // The kernel fills the stack's pages when they are touched. Below it lies a protected page: an
-  // overflow stops the process where it happens.
+  // The stack's pages take memory only once they are touched. Below the stack lies a protected
+  // page, so an overflow crashes the process at the point where it happens.
   Fiber(size_t stack_bytes, std::function<void()> body);
-  // REQUIRES: finished, or never resumed; then the body never runs.
+  // REQUIRES: the fiber is finished or was never resumed. In the latter case the body never runs.
   ~Fiber();
   Fiber(const Fiber&) = delete;
   Fiber& operator=(const Fiber&) = delete;
@@ -38,6 +39,8 @@ class Fiber {
   std::exception_ptr error() const { return error_; }
 
  private:
+  // A switch goes from one *side* to the other. The sides are the body and the caller of resume().
+
   // What the C++ runtime stores per thread about exceptions in flight. Each side has its own copy,
   // so that a fiber may yield inside a catch block.
   struct Exceptions {
@@ -47,15 +50,15 @@ class Fiber {
   // What the sanitizers store about one side of a switch. It is recorded at every switch, because
   // with nested fibers either side may be on a different stack each time.
   struct Shadow {
-    void* fake_stack = nullptr;  // address sanitizer
+    void* fake_stack = nullptr;  // AddressSanitizer's separate storage for local variables
     const void* stack_bottom = nullptr;
     size_t stack_bytes = 0;
-    void* fiber = nullptr;  // thread sanitizer
+    void* fiber = nullptr;  // ThreadSanitizer's handle for this side
   };
 
-  void run();
+  void run();  // runs the body on the fiber's stack
   // Switches from the side `from` to the side `to`, and returns when `from` is entered again.
-  // `last` is set if it never will be.
+  // `last` is true if `from` will never be entered again, because the body has ended.
   void switch_over(Shadow& from, Shadow& to, bool last);
   // Tells the sanitizers that a switch is complete.
   void arrived(Shadow& here, Shadow& came_from);
@@ -67,14 +70,14 @@ class Fiber {
   // The memory of the stack, with its protected page.
   std::byte* mapping_ = nullptr;
   size_t mapping_bytes_ = 0;
-  void* other_ = nullptr;  // where a switch leads: the body, or the caller of resume()
+  void* other_ = nullptr;  // the saved stack pointer of the side that is not running
   Exceptions exceptions_;  // of the side that is not running
   // The two sides: the body, and the caller of resume().
   Shadow inside_;
   Shadow outside_;
-  [[maybe_unused]] void* own_tsan_fiber_ = nullptr;
+  [[maybe_unused]] void* own_tsan_fiber_ = nullptr;  // ThreadSanitizer's handle for this fiber
 
-  friend struct FiberEntry;
+  friend struct FiberEntry;  // has the function in which a new stack begins
 };
 
 }  // namespace hemiola::sim

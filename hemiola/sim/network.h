@@ -1,7 +1,7 @@
-// Models the network: whether a message can be sent, and when it arrives. The delay is made up of
-// queueing at the sender's network card, the bandwidth and latency of the link, and queueing at the
-// receiver's card. The model holds neither messages nor a clock; the simulator (world.h) consults
-// it when a message departs and when it arrives.
+// Models the network of a simulated job: whether a message can be sent, and when it arrives. The
+// delay is made up of queueing at the sender's network card, the bandwidth and latency of the link,
+// and queueing at the receiver's card. The model holds neither messages nor the current time; the
+// simulator (world.h) consults it when a message departs and when it arrives.
 #pragma once
 
 #include <cstdint>
@@ -30,7 +30,7 @@ struct NetworkModel {
   Duration tail = milliseconds(1);       // by up to this much
   double link_bytes_per_second = 0;      // of each link and direction; 0: no limit
   double nic_bytes_per_second = 1.25e9;  // of each node and direction; 0: no limit
-  uint32_t frame_bytes = 32;             // added to the size of each body
+  uint32_t frame_bytes = 32;             // header bytes, added to the size of each message
   Duration notice = milliseconds(1);     // a node notices a lost connection within this time
 
   // Throws Error for values that make no sense.
@@ -38,21 +38,24 @@ struct NetworkModel {
 };
 
 // One direction of the link between two nodes. It keeps the order of its messages. Plain integer
-// times are in nanoseconds. A slot is the index of a message in the simulator's array of events.
+// times are in nanoseconds. A *slot* is the index of a message in the simulator's array of events.
+// The *sending end* is the node from which this direction starts.
 struct Link {
   int64_t free_at = 0;        // when the sender may start the next message
   int64_t last_arrival = 0;   // later messages arrive after this
-  int64_t last_admitted = 0;  // when the receiver has the last message that arrived
+  int64_t last_admitted = 0;  // when the receiver's card is done with the last arrived message
   // A clog is an injected fault that temporarily raises the latency.
   int64_t clogged_until = 0;
-  int64_t clog = 0;         // added to the latency until then
-  Instant held_until{};     // a fault in this direction delays all arrivals until then
-  Instant down_until{};     // no connection before this
-  uint32_t generation = 0;  // grows when the messages in flight are lost, which voids them
-  uint32_t ended = 0;       // how many connections the sending end has ended itself
-  bool open = false;        // the sending end has a connection
-  bool connecting = false;
-  bool dialled = false;           // the sending end has asked to connect, so its messages wait
+  int64_t clog = 0;      // added to the latency until clogged_until
+  Instant held_until{};  // a fault in this direction delays all arrivals until then
+  Instant down_until{};  // no connection before this
+  // Grows when the messages in flight are lost. Messages that were sent under an older value are
+  // dropped.
+  uint32_t generation = 0;
+  uint32_t ended = 0;             // how many connections the sending end has ended itself
+  bool open = false;              // the sending end has a connection
+  bool connecting = false;        // a connection is being set up
+  bool dialled = false;           // the sending end has asked to connect; messages wait for that
   bool was_open = false;          // there has been a connection before
   bool is_half_open = false;      // the sending end has not noticed yet that its connection is gone
   std::vector<uint32_t> waiting;  // slots of messages that wait for the connection, in order
@@ -63,12 +66,13 @@ class Network {
  public:
   Network(NetworkModel model, size_t nodes, uint64_t seed);
 
-  // When a message that departs at `at` reaches the peer's network card, or nullopt if there is no
-  // connection. The arrival times on one link strictly increase.
+  // Returns the time at which a message that departs at `at` reaches the peer's network card, or
+  // nullopt if there is no connection. The arrival times on one link strictly increase.
   std::optional<Instant> depart(NodeId from, NodeId to, size_t body_bytes, Instant at);
 
-  // When `to` has received a message that reached its card at `at`. The card handles one message at
-  // a time. Call this in order of arrival; each result is then later than all earlier ones.
+  // Returns the time at which node `to` has completely received a message that reached its card at
+  // `at`. The card handles one message at a time. Call this in order of arrival; each result is
+  // then later than all earlier ones.
   Instant admit(NodeId to, size_t body_bytes, Instant at);
 
   // Latency and jitter of an empty packet that leaves now.

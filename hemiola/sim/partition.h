@@ -21,14 +21,14 @@ struct Partition {
   };
   // What the two ends of an affected link notice.
   enum class Symptom : uint8_t {
-    silence,  // nothing: messages are held back
+    silence,  // nothing: messages are delayed until the link heals
     timeout,  // the connection breaks, in both directions
     reset     // the same, but it looks as if the other process had ended
   };
 
   Shape shape{};
   Symptom symptom{};
-  Instant at;
+  Instant at;                                // when it begins
   Duration span;                             // how long it lasts
   NodeId node;                               // the deaf or mute one
   std::set<std::pair<NodeId, NodeId>> cuts;  // the links that fail, as (from, to)

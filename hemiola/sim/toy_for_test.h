@@ -13,7 +13,8 @@
 
 namespace hemiola::sim {
 
-// A worker's request to Echo.
+// A worker's request (a Call) to the Echo on its own node. Echo is registered under the id of the
+// state machine for parameter tables, but has nothing to do with tables.
 struct EchoCall : Call {
   EchoCall(NodeId whom, uint64_t v) : Call(StateMachineId::table), to(whom), value(v) {}
   NodeId to;
@@ -23,7 +24,8 @@ struct EchoCall : Call {
   bool refused = false;  // if the test sets it, the call fails at once
 };
 
-// Sends each call's value to its node, which answers with value + 1. Records what it saw.
+// Sends each call's value to its node, which answers with value + 1. It keeps lists of the requests
+// and connection events that it has seen, for tests to check.
 class Echo : public StateMachine {
  public:
   void on(Event& event, Instant now, Outbox& out) override {
@@ -60,14 +62,18 @@ class Echo : public StateMachine {
     }
   }
 
-  uint64_t next = 0;
-  std::map<uint64_t, EchoCall*> waiting;
+  uint64_t next = 0;                              // the id of the next request
+  std::map<uint64_t, EchoCall*> waiting;          // the calls that await an answer, by id
   std::vector<std::pair<NodeId, uint64_t>> seen;  // the sender and value of each request
-  std::vector<Instant> arrivals;
-  std::vector<std::string> links;  // for each link event: "up", "again", or why it was lost
-  std::vector<Instant> link_times;
+  std::vector<Instant> arrivals;                  // when each request arrived
+  // For each change of a connection to a peer: "up" if it was established, "again" if it was
+  // re-established, or the reason why it was lost.
+  std::vector<std::string> links;
+  std::vector<Instant> link_times;  // when each of these changes happened
 };
 
+// Returns a membership (the list of a job's nodes) with `workers_each` workers on each node. Its
+// generation, which numbers the successive lists of a job, is 1.
 inline Membership membership_of(uint32_t nodes, uint32_t workers_each) {
   Membership membership{Generation{1}, {}};
   for (uint32_t n = 0; n < nodes; ++n) {
@@ -77,7 +83,8 @@ inline Membership membership_of(uint32_t nodes, uint32_t workers_each) {
 }
 
 // A simulation of nodes that run Echo. Their membership is fixed, because they do not run the
-// cluster protocol. Each worker runs `main`.
+// protocol by which nodes join and failures are detected. Each worker runs `main`, and makes its
+// calls through the WorkerPort.
 struct Toy {
   Toy(WorldOptions options, uint32_t nodes, uint32_t workers_each,
       std::function<void(WorkerPort&)> main)
@@ -96,19 +103,20 @@ struct Toy {
   std::vector<Echo*> echoes;
 };
 
-// No random delays and no costs, except what a test sets.
+// Options under which simulated times are exactly predictable. A message takes 100 microseconds.
+// There are no random delays, and nothing else takes time unless a test sets it.
 inline WorldOptions exact_options() {
   WorldOptions options;
   options.network.latency = microseconds(100);
   options.network.jitter = {};
-  options.network.nic_bytes_per_second = 0;
-  options.network.frame_bytes = 0;
-  options.network.notice = {};
+  options.network.nic_bytes_per_second = 0;  // no limit on the bandwidth
+  options.network.frame_bytes = 0;           // the size of a message header
+  options.network.notice = {};               // the time to notice a lost connection
   options.loop_cost_per_message = {};
   options.loop_ns_per_byte = 0;
   options.call_cost = {};
-  options.hand_over = {};
-  options.start_spread = {};
+  options.hand_over = {};     // the time to pass a call between a worker and its node's event loop
+  options.start_spread = {};  // the time within which nodes and workers start
   return options;
 }
 

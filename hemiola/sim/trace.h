@@ -1,5 +1,5 @@
-// Records what happened in a simulation. The hash shows whether two runs were identical, and the
-// optional text shows where they differ.
+// Records what happened in a deterministic simulation of a training job. The hash shows whether two
+// runs were identical, and the optional text shows where they differ.
 #pragma once
 
 #include <cstdint>
@@ -13,6 +13,7 @@ namespace hemiola::sim {
 
 class Trace {
  public:
+  // The text is kept only if `record` is true, whereas the hash is always computed.
   explicit Trace(bool record) : record_(record) {}
 
   // Mixes a number into the hash, which depends on all numbers and on their order.

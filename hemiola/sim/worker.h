@@ -1,6 +1,7 @@
 // A worker of the simulated job. It runs the same blocking code as a real worker thread, but on a
-// fiber (a coroutine with its own stack, fiber.h), and is the WorkerPort (a worker's interface to
-// its node) through which that code posts calls to the event loop and spends virtual time.
+// fiber (a coroutine with its own stack, fiber.h). The class implements WorkerPort, a worker's
+// interface to its node. Through it, that code posts *calls* (requests to the node's event loop),
+// waits for their completion, and lets the simulator's virtual time pass.
 #pragma once
 
 #include <functional>
@@ -16,8 +17,8 @@ namespace hemiola::sim {
 class World;
 
 // Virtual time stands still while a worker runs. Small costs, such as that of now(), add up to a
-// *lead*, by which the worker's own time is ahead of the world's clock. That time passes when the
-// worker next blocks.
+// *lead*, by which the worker's own time is ahead of the world's clock. The world's clock catches
+// up when the worker next blocks.
 class Worker final : public WorkerPort {
  public:
   // `index` is its position in World's list of workers. `incarnation` says to which of the node's
@@ -30,18 +31,20 @@ class Worker final : public WorkerPort {
   void wait(Call& call) override;
   // Costs a little virtual time, as reading a real clock does, so that a busy wait terminates.
   Instant now() override;
-  void spend(Duration cost) override;
+  void spend(Duration cost) override;  // simulates a computation that takes this long
   void sleep(Duration time) override;
 
   NodeId node() const { return node_; }
-  // True also if it will never begin because the job is over.
+  // Whether the worker's code has returned, or will never begin because the job is over.
   bool ended() const { return fiber_.finished() || (over_ && !fiber_.started()); }
-  // For example "worker 3 on node 1 waits for the table since 1.204000 s"; empty when it has ended.
+  // Describes what the worker is doing, for example "worker 3 on node 1 waits for the table since
+  // 1.204000 s" during a call to the parameter server. Empty when the worker has ended.
   std::string state() const;
 
  private:
   friend class World;
 
+  // The last three mean that the worker is blocked in wait(), spend() or sleep().
   enum class State : uint8_t { ready, waiting, spending, sleeping };
 
   // Leaves the fiber until the world resumes it. Throws JobEnded if the job is over by then.
@@ -55,18 +58,20 @@ class Worker final : public WorkerPort {
   NodeId node_;
   uint32_t index_;
   uint32_t incarnation_;
-  Random random_;  // its own, so its stalls do not depend on other workers
+  Random random_;  // its own, so its randomly injected delays do not depend on other workers
   Fiber fiber_;
 
   State state_ = State::ready;
   Call* waiting_for_ = nullptr;
   Instant since_;  // when it blocked
   int64_t lead_ns_ = 0;
-  int64_t last_post_ns_ = 0;  // the node's loop gets its calls at strictly increasing times
-  // A fault can freeze a node, which delays its workers. This much of the node's total frozen time
-  // has already been added to this worker's delays.
+  int64_t last_post_ns_ = 0;  // when its last call reaches the event loop; strictly increasing
+  // A simulated fault can freeze a node for a while, which delays its workers. This much of the
+  // node's total frozen time has already been added to this worker's delays.
   int64_t frozen_ns_ = 0;
-  uint32_t turn_ = 0;                  // identifies the valid resume event; older ones are ignored
+  // Increases whenever the worker blocks. The world ignores an event that would resume the worker
+  // if it was scheduled under an older value.
+  uint32_t turn_ = 0;
   const std::string* over_ = nullptr;  // the reason why the job is over, or null
 };
 

@@ -1,4 +1,4 @@
-// A deterministic simulator for whole jobs.
+// A deterministic simulator for whole distributed training jobs.
 //
 // Failures of distributed protocols depend on timing, and are hard to reproduce with real
 // processes. World runs the same state machines and worker code as a real node (net::Node) does,
@@ -7,8 +7,13 @@
 // simulated code must not depend on a real clock, on memory addresses, or on the order of a hash
 // table.
 //
-// A test creates a World with its faults, calls add_node() for each node, and checks the Outcome of
-// run(). WorldOptions::after_event can check invariants after every event.
+// The *membership* is the list of the job's current nodes. Each node's *cluster state machine*
+// manages it, and starts and ends the job. A worker makes a request to its node's state machines by
+// posting a *call* through its WorkerPort. A blocked call throws JobEnded when the worker must
+// stop.
+//
+// A test creates a World with the faults to inject, calls add_node() for each node, and checks the
+// Outcome of run(). WorldOptions::after_event can check invariants after every event.
 #pragma once
 
 #include <deque>
@@ -33,26 +38,28 @@ namespace hemiola::sim {
 
 struct WorldOptions {
   uint64_t seed = 1;
-  NetworkModel network;
-  ComputerModel computer;
+  NetworkModel network;    // latency and bandwidth
+  ComputerModel computer;  // how fast the nodes compute
   std::vector<Fault> faults;
 
   Instant deadline{seconds(1e6).ns};  // the run stops here, finished or not
   size_t max_events = SIZE_MAX;       // and after this many events
 
-  // The time that a node's event loop needs for an event or a send,
+  // The time that a node's event loop needs to handle an event or to send a message, and the
+  // additional time for each byte of a message's body.
   Duration loop_cost_per_message = microseconds(1);
-  double loop_ns_per_byte = 0.1;          // and for each byte of their bodies
-  Duration call_cost = nanoseconds(100);  // how long a worker needs to post a call (request)
-  // The time to pass a call from a worker to the event loop, or back. Each is drawn between this
-  // and twice as much.
+  double loop_ns_per_byte = 0.1;
+  Duration call_cost = nanoseconds(100);  // how long a worker needs to post a call
+  // The time to pass a call from a worker to the event loop, or back. Each such delay is drawn at
+  // random between this and twice as much.
   Duration hand_over = microseconds(1);
   Duration start_spread = milliseconds(1);  // nodes and workers start within this time
 
   // If it is set, the network and the event loops treat the body of a message as if it had the size
-  // that this returns.
+  // that this returns. Kind is the type of the message.
   std::function<size_t(Kind, size_t body_bytes)> modelled_size;
-  std::function<void(uint64_t bytes)> on_departure;  // of a message; with its frame header
+  // Called whenever a message leaves a node, with its size including its header.
+  std::function<void(uint64_t bytes)> on_departure;
 
   size_t stack_bytes = 256 << 10;  // of each worker
   // Keep the trace (the log of all events) as text, not only as a hash.
@@ -72,7 +79,7 @@ struct WorldOptions {
       reborn;
 
   std::function<void(Instant, NodeId, Level, std::string_view)> log;
-  std::function<void()> after_event;  // e.g. checks invariants; what it throws leaves run()
+  std::function<void()> after_event;  // e.g. checks invariants; run() passes its exceptions on
 };
 
 struct Outcome {
@@ -86,7 +93,7 @@ struct Outcome {
 
 struct NodeCounters {
   uint64_t messages_sent = 0;
-  uint64_t bytes_sent = 0;  // including frame headers
+  uint64_t bytes_sent = 0;  // including the messages' headers
   uint64_t messages_received = 0;
   uint64_t messages_lost = 0;  // sent without a connection, or lost with it
   uint64_t events = 0;         // handled by its state machines
@@ -101,16 +108,20 @@ class World {
   World(const World&) = delete;
   World& operator=(const World&) = delete;
 
-  // Add nodes in order: core->self() counts from 0.
+  // Adds a node, whose workers each run `worker_main`. Nodes must be added in the order of their
+  // ids (core->self()), from 0.
   void add_node(std::unique_ptr<NodeCore> core, std::function<void(WorkerPort&)> worker_main);
 
-  // Adds a node that is absent at the start; a restart can start it (WorldOptions::reborn).
+  // Adds a node that is absent at the start. A Fault of the kind `restart` can start it later
+  // (WorldOptions::reborn).
   void add_absent();
 
-  // Runs with a fixed membership and without the cluster state machines, which manage it, for tests
-  // of other state machines. Each node gets the membership and two kinds of events: PeerUp for all
-  // other nodes, and JobStarted; the run ends when all workers have returned. If `when_ready` is
-  // set, nodes first get Connected, and get JobStarted once all have emitted StateReady.
+  // Runs with a fixed membership and without the cluster state machines, for tests of other state
+  // machines. Call it before run(). Each node gets the membership, a PeerUp (the link is
+  // established) for every other node, and JobStarted, which starts its workers. The run ends when
+  // all workers have returned. If `when_ready` is set, nodes first get Connected (all links are
+  // up), and get JobStarted only once all have reported with StateReady that their tables or
+  // replicas are ready.
   void start_without_cluster(Membership membership, bool when_ready = false);
 
   // Starts each node with TimerFired{cluster, 0}, the start event of its cluster state machine, and
@@ -120,7 +131,7 @@ class World {
   // JobEnded. REQUIRES: it is called only once.
   Outcome run();
 
-  // Adds a fault; also during the run.
+  // Adds a fault. It may also be called during the run.
   void inject(const Fault& fault);
 
   Instant now() const { return now_; }
@@ -137,24 +148,26 @@ class World {
  private:
   friend class Worker;
 
+  // The types of event. Those from `message` to `leave_asked` go to a node's event loop, and the
+  // World handles the others itself.
   enum class What : uint8_t {
     message,
     timer,
     call,
     peer_up,
     peer_lost,
-    parted,  // all workers of the node have stopped for a membership change
-    stored,  // the membership store reports its content
-    store_lost,
-    leave_asked,  // the events up to here go to a node's loop
-    loop,         // the loop has time for its next event
+    parted,       // all workers of the node have stopped for a membership change
+    stored,       // the membership store reports its content
+    store_lost,   // the membership store does not answer
+    leave_asked,  // the node is asked to leave the job gracefully
+    loop,         // a node's event loop has time for its next event
     resume,       // a worker continues
-    connect,
+    connect,      // a request for a connection reaches the peer
     fault,
-    release,  // a link delivers the messages that it has held back
-    ask_store,
-    half_open_ends,
-    freeze_ends  // the others are handled by the world itself
+    release,         // a link delivers the messages that it has held back
+    ask_store,       // a proposal reaches the membership store, or the store reports to all nodes
+    half_open_ends,  // see half_open()
+    freeze_ends      // a suspended node continues
   };
 
   // A pending event. Its index in records_ is called its slot.
@@ -166,38 +179,40 @@ class World {
     Kind kind{};
     NodeId node;  // the node that gets the event
     NodeId peer;
-    // For a timer, its StateMachineId. Otherwise a counter's value when the event was made, which
-    // shows whether it is outdated: Link::generation, Node::freeze_number, or a worker's `turn_`.
+    // For a timer, the id of its state machine. Otherwise the value that a counter had when the
+    // event was made; the event is outdated if the counter has changed since. It counts a link's
+    // broken connections (Link::generation), a node's freezes, or a worker's waits (`turn_`).
     uint32_t number = 0;
-    // Detects stale events: the node's incarnation or generation for calls and timers, and
-    // Link::ended for connections.
+    // A second counter of that kind: Node::generation for calls and timers, Node::incarnation for
+    // timers that survive a membership change, and for connections how many this end has closed
+    // itself (Link::ended).
     uint32_t age = 0;
-    std::shared_ptr<const Outbox::Proposal> proposal = nullptr;
-    Generation generation;
-    uint64_t tag = 0;  // a timer's tag; the index of a worker or a fault
+    std::shared_ptr<const Outbox::Proposal> proposal = nullptr;  // ask_store: the new membership
+    Generation generation;  // message: the version of the membership under which it was sent
+    uint64_t tag = 0;       // a timer's tag; the index of a worker or a fault
     Call* call = nullptr;
-    const char* why = "";
+    const char* why = "";  // peer_lost: the reason
     Bytes body;
-    StreamHead stream;
-    MessageTrace trace;
+    StreamHead stream;   // message: its sequence number and acknowledgement
+    MessageTrace trace;  // message: its time of sending and its cause, for profiling
   };
 
-  // Invariant: while the inbox is not empty and the node not frozen, a `loop` event is due.
+  // Invariant: while the inbox is not empty and the node not frozen, a `loop` event is scheduled.
   struct Node {
     std::unique_ptr<NodeCore> core;
     std::function<void(WorkerPort&)> worker_main;
     std::deque<uint32_t> inbox;  // slots, in order of arrival
     Instant busy_until;
-    bool loop_due = false;
+    bool loop_due = false;  // a `loop` event is scheduled
     bool killed = false;
-    bool started = false;  // has seen JobStarted
-    bool over = false;
-    bool parting = false;      // its workers are being stopped for a membership change
-    uint32_t incarnation = 0;  // numbers the processes that ran as this node
-    uint32_t generation = 0;   // numbers its sets of workers, over all its incarnations
-    JobOver how;               // if it is over
-    Member self;
-    std::vector<uint32_t> workers;
+    bool started = false;           // has seen JobStarted
+    bool over = false;              // the job has ended on it
+    bool parting = false;           // its workers are being stopped for a membership change
+    uint32_t incarnation = 0;       // numbers the processes that ran as this node
+    uint32_t generation = 0;        // numbers its sets of workers, over all its incarnations
+    JobOver how;                    // how the job has ended, if `over`
+    Member self;                    // its entry in the membership
+    std::vector<uint32_t> workers;  // indices into workers_
     NodeCounters counters;
     // A *freeze* suspends the node's process. These hold the current freeze, the total length of
     // earlier ones, and the events that wait for its end.
@@ -206,7 +221,8 @@ class World {
     Instant frozen_since;
     Instant frozen_until;
     int64_t frozen_ns = 0;
-    std::vector<std::pair<uint32_t, Instant>> stalled;  // resume events, and when they were due
+    std::vector<std::pair<uint32_t, Instant>> stalled;  // `resume` slots, and their due times
+    // Until this time, a fault makes its computations take `slow_factor` times as long.
     Instant slow_until;
     double slow_factor = 1;
   };
@@ -229,9 +245,9 @@ class World {
 
   // The run.
   void start();
-  void dispatch(uint32_t slot);
-  void arrive(uint32_t slot);
-  void enqueue(uint32_t slot);
+  void dispatch(uint32_t slot);  // handles an event whose time has come
+  void arrive(uint32_t slot);    // a message reaches the receiver's end of its link
+  void enqueue(uint32_t slot);   // puts the event into its node's inbox
   void schedule_loop(NodeId id, Node& node);
   void turn_loop(NodeId id);  // lets the node's loop handle its next event
   void handle(NodeId id, uint32_t slot);
@@ -241,8 +257,9 @@ class World {
   void carry_out(NodeId id, int64_t cost_ns);
   void transmit(NodeId from, Outbox::Send& send, Instant at);
   void depart(uint32_t slot, Instant at);
-  void complete(NodeId id, Call& call, Instant at);
-  // A Notice is a state machine's message to its runtime, for example that the job has started.
+  void complete(NodeId id, Call& call, Instant at);  // reports to the worker that its call is done
+  // Reacts to a Notice, which is a state machine's announcement to the rest of its node, for
+  // example that the job has started.
   void act_on(NodeId id, Notice& notice);
   void start_workers(NodeId id);
   // A membership change stops a node's workers. Once all have ended, the node gets a `parted`
@@ -262,7 +279,9 @@ class World {
   void unwind_workers(const std::string& reason);
 
   // Connections and faults.
-  void dial(NodeId from, NodeId to, Instant at, bool has_listened = false);  // see Outbox::Dial
+  // Begins to connect. `has_listened` says that `to` is known to have listened before, so a refused
+  // connection counts as closed by it (Outbox::Dial).
+  void dial(NodeId from, NodeId to, Instant at, bool has_listened = false);
   void connect(const Record& record);
   void peer_up(uint32_t slot);
   // Schedules the event that tells the node `at_end` that it has lost its connection to `peer`.
@@ -277,10 +296,10 @@ class World {
   void cut(NodeId from, NodeId to, Instant end);  // holds messages back until release()
   void release(NodeId from, NodeId to);
   void freeze_node(NodeId id, Instant end);
-  void thaw_node(NodeId id);
+  void thaw_node(NodeId id);  // ends a freeze
   void kill_node(NodeId id);
   void restart_node(NodeId id);
-  void leave(NodeId id);
+  void leave(NodeId id);  // closes the connections of a node whose job is over
   void close(NodeId id, NodeId peer, Duration later, const char* why);
 
   WorldOptions options_;
@@ -296,7 +315,7 @@ class World {
   std::vector<Fault> faults_;
   std::vector<std::unique_ptr<Worker>> workers_;  // in order of their start
   Membership stored_;                             // in the membership store
-  Instant store_away_until_;
+  Instant store_away_until_;                      // the store is unreachable until then
   Outbox out_;
   uint64_t events_ = 0;
   uint64_t popped_ = 0;  // events taken from the queue
@@ -304,12 +323,12 @@ class World {
   size_t nodes_left_ = 0;                    // alive, and the job is not over on them
   size_t workers_left_ = 0;                  // running, on nodes that live
   std::unique_ptr<Membership> clusterless_;  // the membership of start_without_cluster()
-  size_t not_ready_ = 0;    // without cluster: how many nodes must still send StateReady
-  size_t not_started_ = 0;  // without cluster: how many nodes have not had JobStarted
-  bool any_over_ = false;
-  JobOver over_;
-  std::string ended_;  // the reason given to workers that are ended at the end
-  std::exception_ptr failure_;
+  size_t not_ready_ = 0;        // without cluster: how many nodes must still send StateReady
+  size_t not_started_ = 0;      // without cluster: how many nodes have not had JobStarted
+  bool any_over_ = false;       // the job has ended on some node
+  JobOver over_;                // becomes Outcome::over
+  std::string ended_;           // the reason that unwind_workers() gives to the workers
+  std::exception_ptr failure_;  // what a worker's code has thrown
 };
 
 }  // namespace hemiola::sim

@@ -5,10 +5,13 @@
 //
 // All tensors lie one after the other in one array, which the all-reduce (chunked_sum.h) cuts into
 // chunks without regard to the tensors' borders. The all-reduce does not modify the node's own sum,
-// so if a node fails in the middle of it, the others still have their work.
+// so if a node fails in the middle of it, the others need not compute their gradients again. With
+// SumPrecision::fixed64 the sums are 64-bit fixed-point integers, so that the order of the
+// additions does not matter, and otherwise they are floats.
 //
-// Thread safety: the thread of the user's training loop calls add() and result(), and the event
-// loop everything else. The protocol keeps them apart (node_steps.h).
+// Thread safety: the thread of the user's training loop calls add(), result() and release_memory(),
+// and the thread that handles the node's messages calls everything else. The protocol ensures that
+// they never do so at the same time (node_steps.h).
 #pragma once
 
 #include <cstddef>
@@ -36,24 +39,28 @@ class Accumulator {
   size_t bytes_per_value() const { return is_fixed() ? sizeof(uint64_t) : sizeof(float); }
 
   // Adds `weight` times the gradient of one micro-batch. `terms` is the number of micro-batches in
-  // the step. `ranges` holds the fixed-point range of each tensor (fixed_point.h). Returns the
-  // largest floating-point exponent in each tensor.
+  // the step. `ranges` holds, for each tensor, the range of magnitudes that its fixed-point
+  // integers represent (fixed_point.h). Returns the largest floating-point exponent in each tensor,
+  // from which the nodes later tell whether that range was suitable.
   // REQUIRES: each tensor has its declared size, or is empty.
   std::vector<Exponent> add(std::span<const std::span<const float>> tensors, double weight,
                             std::span<const Range> ranges, uint32_t terms);
   // Sets the node's sum to zero. It takes no time, because the next add() overwrites the memory.
   void clear();
-  // Gives the memory back, because no further step is exact. Results then read as zeros.
+  // Gives the memory back. It is for a job that takes no further exact steps, because its nodes
+  // train their own replicas from now on. Results then read as zeros.
   void release_memory();
 
-  // Whether any tensor that overlaps the chunk has a sum in this step. `outcome` holds everything
-  // that the nodes have agreed about the step, except for the tensors.
+  // Whether any tensor that overlaps the chunk has a sum in this step, which requires that some
+  // micro-batch has contributed to it. `outcome` holds what the nodes have agreed about the step,
+  // such as its total weight and each tensor's largest exponent.
   bool has_sums_in(Chunk chunk, const StepOutcome& outcome) const;
   // Writes the node's sum of a chunk, as chunk.count * bytes_per_value() bytes.
   void copy_sums(Chunk chunk, std::byte* to) const;
   // Adds such sums of another node to `total`. Neither needs to be aligned.
   void combine(std::span<std::byte> total, const std::byte* other) const;
-  // Turns the sums over all nodes into the chunk's result.
+  // Converts `total`, the sums over all nodes, to floats and stores them as the chunk's result.
+  // Tensors that are declared as averaged are divided by the step's total weight.
   void finish(Chunk chunk, const std::byte* total, const StepOutcome& outcome,
               std::span<const Range> ranges);
   // Fills a tensor's result with NaN if any contribution to it was not finite.
@@ -72,8 +79,9 @@ class Accumulator {
   void for_each_tensor_in(Chunk chunk, const Visit& visit) const;
 
   const Options& options_;
-  std::vector<size_t> starts_;  // of each tensor, and the end of the last one
-  std::vector<bool> has_sum_;   // by tensor; otherwise its memory is left over from an earlier step
+  std::vector<size_t> starts_;  // the offset of each tensor, and the end of the last one
+  // By tensor. If false, its part of sums_ is left over from an earlier step and counts as zero.
+  std::vector<bool> has_sum_;
   Arena<std::byte> sums_;
   Arena<float> result_;
 };

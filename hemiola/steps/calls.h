@@ -1,11 +1,15 @@
-// The blocking calls that the user's training loop (the *program*) makes to the state machine of
-// exact steps on its node. These are synchronous steps whose batch is cut into micro-batches, which
-// the nodes take on demand (state_machine.h).
+// The blocking calls that the user's training loop (the *program*) makes to the state machine that
+// runs *exact steps* on its node (state_machine.h). An exact step is a synchronous training step
+// whose result does not depend on which nodes compute it. Its batch is cut into micro-batches,
+// which the nodes take on demand. Each call is a struct. The state machine fills in the fields that
+// are marked "out", and the program sets the others.
 //
-// A new process begins with FetchState. At each step and collective operation, a program calls
-// Arrive, and again after each change of the set of nodes. In a step it then repeats
-// NextMicroBatch, ClaimMicroBatch and ReportMicroBatch until the step is *committed*, which means
-// that every node has its result. In a local step it calls only TakeShare.
+// A new process begins with FetchState. At each step and each collective operation (such as a
+// barrier), a program calls Arrive, and again after each change of the set of nodes. In a step it
+// then repeats NextMicroBatch, ClaimMicroBatch and ReportMicroBatch until the step is *committed*,
+// which means that every node has its result. In a *local step*, each node instead trains its own
+// copy of the model on its *share*, a range of the micro-batches, and the program calls only
+// TakeShare.
 #pragma once
 
 #include <cstddef>
@@ -20,6 +24,7 @@
 
 namespace hemiola::steps {
 
+// Identifies the type of a call. There is one value for each struct below, in the same order.
 enum class Op : uint8_t { fetch_state, arrive, give_state, next, claim, report, take_share };
 
 struct StepCall : Call {
@@ -40,13 +45,13 @@ struct FetchState : StepCall {
 struct Arrive : StepCall {
   enum class Answer : uint8_t {
     proceed,
-    give_state,  // with GiveState
-    load_state,  // from `snapshot`
+    give_state,  // send the program's state to other nodes, by calling GiveState
+    load_state,  // load the state in `snapshot`
     committed,   // the program is in a step that the job has committed meanwhile
   };
 
   Arrive() : StepCall(Op::arrive) {}
-  Arrival arrival;
+  Arrival arrival;  // has the numbers of completed steps and operations
 
   Answer answer = Answer::proceed;   // out
   std::optional<Snapshot> snapshot;  // out
@@ -58,37 +63,43 @@ struct GiveState : StepCall {
   GiveState() : StepCall(Op::give_state) {}
   // The bytes of the state, in consecutive pieces.
   std::vector<std::span<const std::byte>> parts;
-  std::string note;
+  std::string note;  // describes where in the program the state was saved
 };
 
 // Waits for a micro-batch of `step` to compute, or for the commit of that step.
 struct NextMicroBatch : StepCall {
   NextMicroBatch() : StepCall(Op::next) {}
   uint64_t step = 0;
-  // Out: a single micro-batch, or nothing if the step is committed.
+  // Out: the single micro-batch to compute, or nothing if the step is committed.
   std::optional<Assignment> assignment;
 };
 
-// Asks whether to add a micro-batch that the program has computed to this node's sum; another node
-// may have been faster. If the claim is accepted, the program calls NodeSteps::add(), which adds
-// the gradient, before the set of nodes can change. It then calls ReportMicroBatch.
+// Asks whether to add a micro-batch that the program has computed to this node's sum of gradients,
+// because another node may have computed the same one sooner. If the claim is accepted, the program
+// adds the gradient with NodeSteps::add(), and must do so before the set of nodes can change. It
+// then calls ReportMicroBatch.
 struct ClaimMicroBatch : StepCall {
   ClaimMicroBatch() : StepCall(Op::claim) {}
-  Claim claim;  // in, and out
+  Claim claim;  // in: the step and the micro-batch; out: whether it is accepted
 };
 
+// Reports that a micro-batch has been added to the sum, with its number of examples and values such
+// as its loss.
 struct ReportMicroBatch : StepCall {
   ReportMicroBatch() : StepCall(Op::report) {}
   MicroBatchReport report;
 };
 
-// Reports that the program has come to a local step, and waits until that step is planned.
+// Reports that the program has come to a local step, and waits until the leader has decided this
+// node's share of it.
 struct TakeShare : StepCall {
   TakeShare() : StepCall(Op::take_share) {}
-  LocalStepBegun begun;
+  LocalStepBegun begun;  // has the step's number, and how many micro-batches it has
 
-  Share share, next_share;     // out: of this step, and as far as it is known of the next one
-  bool pause_follows = false;  // out
+  // Out: the shares of this step and of the next one. The latter is empty if it is not known yet.
+  Share share, next_share;
+  // Out: after this step, all programs stop to average their models.
+  bool pause_follows = false;
 };
 
 }  // namespace hemiola::steps

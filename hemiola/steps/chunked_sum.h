@@ -2,8 +2,9 @@
 // gradients of its own micro-batches. This class adds up these sums and gives each node the result,
 // without a central node and in bounded memory.
 //
-// The array of all tensors is cut into chunks, which the nodes own in turn. Every node sends its
-// sum of a chunk to the chunk's owner (Kind::partial_sum). The owner adds them, converts the total
+// The gradient tensors are treated as one long array, which is cut into chunks. The chunks are
+// assigned to the nodes round-robin, and a chunk's node is its *owner*. Every node sends its sum of
+// a chunk to the owner (in a message of Kind::partial_sum). The owner adds them, converts the total
 // to floats, and sends these to everybody (Kind::summed_chunk). That is a reduce-scatter and an
 // all-gather, so however many nodes there are, each sends and receives about 12 bytes per value: 8
 // for a sum in 64-bit fixed point, and 4 for a float.
@@ -28,14 +29,17 @@ namespace hemiola::steps {
 
 class ChunkedSum {
  public:
-  // `accumulator` holds this node's sums and receives the result. It must outlive this.
+  // `tuning` gives the size of a chunk and of the window. `accumulator` holds this node's sums and
+  // receives the result. It must outlive this object.
   ChunkedSum(NodeId self, uint32_t nodes, const Tuning& tuning, Accumulator& accumulator);
 
-  // Starts the all-reduce of a step, whose results other than tensors are in `outcome`. `ranges`
-  // holds the fixed-point range of each tensor (fixed_point.h). `contributes` says whether this
-  // node has added a micro-batch in this step.
+  // Starts the all-reduce of a step, whose other results, such as its number of examples, are
+  // already in `outcome`. `ranges` holds for each tensor the scale of its fixed-point numbers
+  // (fixed_point.h). `contributes` says whether this node's sums contain any micro-batch of this
+  // step. All methods append the messages that are to be sent to `out`.
   void begin(const StepOutcome& outcome, std::vector<Range> ranges, bool contributes, Outbox& out);
-  // Other nodes may begin earlier, so this may be called before begin().
+  // These handle the two kinds of message. Other nodes may begin earlier, so on_partial_sum() may
+  // be called before begin().
   void on_partial_sum(const Bytes& body, Outbox& out);
   void on_summed_chunk(const Bytes& body, Outbox& out);
 
@@ -45,7 +49,7 @@ class ChunkedSum {
  private:
   // The running total of a chunk that this node owns.
   struct Total {
-    std::optional<MutableBytes> sums;  // unset while all of them were empty
+    std::optional<MutableBytes> sums;  // unset as long as only empty messages have arrived
     uint32_t nodes = 0;                // how many nodes' sums it contains
   };
 
@@ -64,11 +68,11 @@ class ChunkedSum {
   bool contributes_ = false;
   StepOutcome outcome_;
   std::vector<Range> ranges_;
-  std::vector<Chunk> chunks_;  // by number; without those in which no tensor has a sum
-  std::vector<bool> has_result_;
-  uint32_t first_unsent_ = 0;
-  uint32_t first_unfinished_ = 0;
-  std::map<uint32_t, Total> totals_;  // by number
+  std::vector<Chunk> chunks_;         // by number; omits those for which no node has a gradient
+  std::vector<bool> has_result_;      // by chunk
+  uint32_t first_unsent_ = 0;         // the first chunk whose sum this node has not sent
+  uint32_t first_unfinished_ = 0;     // the first chunk whose result it does not have
+  std::map<uint32_t, Total> totals_;  // by the chunk's number
 };
 
 }  // namespace hemiola::steps

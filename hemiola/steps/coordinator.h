@@ -1,14 +1,19 @@
-// The part of the exact steps protocol (synchronous training; see state_machine.h) that runs on the
-// *leader*, the node that coordinates the job. It assigns micro-batches to the nodes, starts the
-// sum of their gradients, and *commits* the step when all have that sum. It handles no tensors.
+// The part of the exact steps protocol (synchronous training whose result does not depend on the
+// number of nodes; see state_machine.h) that runs on the *leader*, the node that coordinates the
+// job. It assigns micro-batches to the nodes, tells the nodes when to all-reduce their gradients,
+// and *commits* the step, that is, declares it final, when all have the result. It handles no
+// tensors.
 //
 // A coordinator lives until the set of nodes changes, and knows nothing that the nodes could not
 // tell its successor. It begins by asking every node how far it has come. If any has committed a
-// step, then all have the summed gradients of that step, so the others commit it too. The
-// micro-batches that the surviving nodes have added to their sums in the current ("open") step stay
-// valid, and only the rest is assigned again.
+// step, then all have the summed gradients of that step, so the others commit it too. Each node
+// accumulates the gradients of its micro-batches in a local sum. Those that the surviving nodes
+// have added to these sums in the current ("open") step stay valid, and only the rest is assigned
+// again.
 //
-// Local steps have no sum and no commit, so for them it only passes messages to a LocalPlanner.
+// A job may instead take *local steps*, in which each node trains its own copy of the model. These
+// have no all-reduce and no commit, so the coordinator only passes their messages to a
+// LocalPlanner, which divides their micro-batches among the nodes.
 #pragma once
 
 #include <functional>
@@ -31,36 +36,42 @@ namespace hemiola::steps {
 struct ClusterLink {
   // Whether the job has been asked to stop.
   std::function<bool()> is_stopping = [] { return false; };
-  // While this is set to true, nodes that ask to leave have to wait. That is needed while some
-  // nodes lack the model, because a leaving node might be the last one that has it.
+  // After a call with true, nodes that ask to leave have to wait until a call with false. That is
+  // needed while some nodes lack the model, because a leaving node might be the last one that has
+  // it.
   std::function<void(bool)> defer_departures = [](bool) {};
 };
 
 class Coordinator {
  public:
-  // `options` must outlive this. `names` holds, by rank, the numbers under which the nodes appear
-  // in messages to the user.
+  // `options` must outlive this. `names` holds, by rank (position among the current nodes), the
+  // numbers under which the nodes appear in messages to the user.
   Coordinator(const Options& options, std::vector<NodeId> names, ClusterLink cluster);
 
-  // Takes the messages that messages.h describes as "node -> leader".
+  // Takes the messages that messages.h describes as "node -> leader". `out` collects the messages
+  // to send and the timers to set.
   void on_message(const Envelope& message, Instant now, Outbox& out);
   void on_timer(Instant now, Outbox& out);
 
  private:
-  void resume(Outbox& out);  // continues from the statuses of all nodes
-  void resume_planning(Outbox& out);
+  // Continues from the statuses, in which the nodes have said how far they have come.
+  void resume(Outbox& out);
+  void resume_planning(Outbox& out);  // the same for local steps: creates `planner_`
   void on_local_step(NodeId node, LocalStepBegun begun, Outbox& out);
   // An Arrival says that a node's training code has reached a step or a collective operation.
   void on_arrival(NodeId node, const Arrival& arrival, Outbox& out);
-  // A Claim asks whether a node may add a micro-batch, which another node may have computed too.
+  // A Claim asks whether a node may add the gradient of a micro-batch to its local sum. It must
+  // ask, because another node may have computed the same micro-batch.
   void on_claim(NodeId node, Claim claim, Instant now, Outbox& out);
+  // A report describes a micro-batch that a node has added: its number of examples, values such as
+  // its loss, and the magnitude of its gradients.
   void add_report(MicroBatchReport report);
   // Does everything that the messages so far allow.
   void advance(Instant now, Outbox& out);
-  void open_scheduler();
-  StepOutcome outcome_of_reports() const;
-  // Starts the sum over the nodes, or repeats the step if a gradient has not fitted its fixed-point
-  // range.
+  void open_scheduler();                   // begins to assign the open step's micro-batches
+  StepOutcome outcome_of_reports() const;  // combines the reports of the open step
+  // Starts the all-reduce. If gradients are summed in fixed point and one did not fit the range
+  // that was chosen for its tensor, it instead repeats the step with new ranges.
   void begin_sum_or_repeat(Outbox& out);
   void commit(Outbox& out);
   void send_to_all(Kind kind, const Bytes& body, Outbox& out) const;
@@ -79,8 +90,8 @@ class Coordinator {
   // The open step.
   OpenStep open_;
   std::map<uint32_t, MicroBatchReport> reports_;  // by micro-batch
-  std::optional<StepOutcome> outcome_;            // set while the nodes add up their sums
-  uint32_t nodes_with_result_ = 0;
+  std::optional<StepOutcome> outcome_;            // set during the all-reduce
+  uint32_t nodes_with_result_ = 0;                // how many have finished the all-reduce
 };
 
 }  // namespace hemiola::steps

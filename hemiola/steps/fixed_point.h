@@ -2,17 +2,18 @@
 // of a training step.
 //
 // Floating-point addition rounds, so a sum depends on the order of its terms. Integer addition does
-// not. Each value is therefore converted to a 64-bit integer, and all nodes must agree on the unit
-// before they have seen the values. The unit is a power of two that is chosen for each tensor from
-// the largest value of earlier steps, with room to grow.
+// not. Each value is therefore converted to a 64-bit integer, and all nodes must agree on the
+// *unit*, the value that the integer 1 stands for, before they have seen the values. The unit is a
+// power of two that is chosen for each tensor from the largest value of earlier steps, with room to
+// grow.
 //
 // Afterwards the nodes know the largest value that there really was. If it was too large for the
 // range, or so small that too few bits were left for it, the step is repeated with a range that
-// fits. That verdict depends only on the micro-batches and not on who computed them, so the result
-// is still the same for any number of nodes.
+// fits. That decision depends only on the micro-batches and not on which nodes computed them, so
+// the result is still the same for any number of nodes.
 //
-// Sizes are measured as the biased exponent of an IEEE float: a value with the exponent e is below
-// 2^(e - 126).
+// "Large" and "small" refer to absolute values, which are measured by the biased exponent of an
+// IEEE float: a value with the exponent e is below 2^(e - 126).
 #pragma once
 
 #include <cstdint>
@@ -22,18 +23,20 @@ namespace hemiola::steps {
 // The exponent of the largest value that was contributed to a tensor.
 using Exponent = int16_t;
 inline constexpr Exponent kUnused = -1;      // no micro-batch has contributed
-inline constexpr Exponent kAllZero = 0;      // or denormal
+inline constexpr Exponent kAllZero = 0;      // all values are zero or denormal
 inline constexpr Exponent kNotFinite = 255;  // infinity or NaN
 
 struct Range {
   // Values up to 2^10 times the largest recent one fit.
   static constexpr int kHeadroom = 10;
-  // The largest value must keep this many bits, which is a few more than a float has.
+  // As an integer, the largest value must have at least this many bits, which is a few more than a
+  // float has.
   static constexpr int kMinBits = 28;
-  // A range shrinks by this many bits per step, so one step with small gradients does not cause an
+  // `limit` falls by at most this much per step, so one step with small gradients does not cause an
   // overflow in the next.
   static constexpr int kShrinkPerStep = 2;
-  // With at least this limit, the conversion shifts out the whole mantissa of a zero or a denormal.
+  // The smallest `limit`. The conversion to an integer shifts the mantissa, and from this limit on
+  // it shifts out all bits of a zero or a denormal, so that these become 0.
   static constexpr int kMinLimit = 63;
 
   // The largest exponent that fits. Before the first step, gradients are assumed to be about 1.
@@ -47,8 +50,10 @@ struct Range {
   int top(uint32_t terms) const;
   // The value of the integer 1.
   double unit(uint32_t terms) const;
+  // Whether a sum of `terms` values, whose largest has the exponent `largest`, neither overflows
+  // nor loses too many bits in this range.
   bool fits(Exponent largest, uint32_t terms) const;
-  // The range for the next step.
+  // The range for the next step, given the largest exponent of this step.
   Range after(Exponent largest) const;
 
   bool operator==(const Range&) const = default;

@@ -1,14 +1,17 @@
-// A node's progress through an assignment of several micro-batches, the parts into which the batch
-// of a synchronous training step is cut (state_machine.h).
+// A node's progress through an *assignment*, the list of micro-batches that it has been told to
+// compute. Micro-batches are the parts into which the batch of a synchronous training step is cut
+// (state_machine.h).
 //
 // Normally a node *claims* each micro-batch that it has computed: it asks the leader, the node that
-// coordinates the job, whether another node was faster. With hundreds of nodes and short
-// micro-batches, the leader could not answer them all. So it *leases* some micro-batches to a node,
-// which means that it gives them to nobody else, and the node adds them to its sum without asking.
-// The last micro-batch of an assignment is always claimed, which also asks for more work.
+// coordinates the job, whether it may add the gradient to its sum, or whether another node has
+// computed the same micro-batch first. With hundreds of nodes and short micro-batches, the leader
+// could not answer all claims. So it *leases* some micro-batches to a node, which means that it
+// gives them to nobody else, and the node adds them to its sum without asking. The last micro-batch
+// of an assignment is always claimed, and that claim also asks for more work.
 //
-// If the node falls behind, the leader revokes the lease (scheduler.h). The node's event loop
-// answers that, so a training loop that has stalled does not hold up the step.
+// If the node falls behind, the leader revokes the lease (scheduler.h). The node's event loop,
+// which runs apart from its training loop, answers the revocation, so a training loop that has
+// stalled does not hold up the step.
 #pragma once
 
 #include <cstdint>
@@ -20,7 +23,8 @@
 
 namespace hemiola::steps {
 
-// How many of its later micro-batches a node is told, so that it can prefetch their data.
+// How many of its later micro-batches a node is told about in advance, so that it can prefetch
+// their data.
 inline constexpr size_t kUpcoming = 8;
 
 class Lease {

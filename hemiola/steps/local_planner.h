@@ -1,19 +1,22 @@
 // Divides the micro-batches of local steps among nodes of unequal speed. It runs on the leader.
 //
-// In a *local step* (include/hemiola/exact_steps.h) a node trains on its share of the step's
-// micro-batches, and does not wait for the others. All nodes go through the same numbered steps, so
-// they keep the same schedule and meet at the same collective operations. A slow node keeps up by
-// passing through some steps with an empty share, which takes no time.
+// In a *local step* (include/hemiola/exact_steps.h) a node trains its own copy of the model on its
+// *share*, a range of the step's micro-batches, and does not wait for the others. All nodes go
+// through the same numbered steps, so they are at the same point of the training loop when they
+// meet for a collective operation. A slow node keeps up by passing through some steps with an empty
+// share, which takes no time.
 //
 // Each node reports when it begins a step. When the first node begins step s, the planner decides
 // the shares of step s + kLookAhead, so a node knows its work in time although messages take long.
 // The micro-batches are divided equally, except that a node gets none while it has kMaxBacklog
-// shares that it has not begun. Its part, and the remainder of the division, go to the nodes that
-// are furthest ahead. No speed is measured, and on equal machines every step is divided alike.
+// shares that it has not begun. The micro-batches that it would have got, and the remainder of the
+// division, go to the nodes that are furthest ahead. No speed is measured, and on equal machines
+// every step is divided alike.
 //
 // The planner also chooses the steps after which the training programs of all nodes *pause* for a
-// collective operation, in which they average their models, write a checkpoint, or give their state
-// to a new node. It can do so because no program passes a step before that step is planned.
+// collective operation, in which they average their models, write a checkpoint, or give their model
+// and optimiser state to a new node. It can do so because no program passes a step before that step
+// is planned.
 //
 // Invariants:
 // - Each step is planned once, and its shares cover each micro-batch once. A planner that takes
@@ -39,14 +42,16 @@ class LocalPlanner {
   // A node gets no share while it has this many shares that it has not begun.
   static constexpr size_t kMaxBacklog = kLookAhead + 2;
 
+  // Messages, each of which tells a node its share of one step.
   using Plans = std::vector<std::pair<NodeId, LocalStepPlan>>;
 
   // `planning` says how far steps have been planned already, as far as any node knows.
   LocalPlanner(uint32_t nodes, LocalPlanning planning) : nodes_(nodes), planning_(planning) {}
 
-  // A node that lacks the model will start at a later step, so it gets no shares.
+  // A new node that has not received the model yet will start at a later step, so it gets no
+  // shares.
   void set_has_model(NodeId node, bool has_model) { nodes_[node.value].has_model = has_model; }
-  // Returns the messages to send, in order.
+  // Takes a node's report that it has begun a step. Returns the messages to send, in order.
   Plans on_step_begun(NodeId node, const LocalStepBegun& begun);
 
  private:
@@ -62,7 +67,7 @@ class LocalPlanner {
 
   std::vector<Node> nodes_;
   LocalPlanning planning_;
-  bool pause_is_wanted_ = false;
+  bool pause_is_wanted_ = false;  // a node has asked for a pause, which is not planned yet
 };
 
 }  // namespace hemiola::steps

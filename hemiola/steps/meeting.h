@@ -7,9 +7,9 @@
 //
 // - Programs that arrive at different positions would wait for each other forever, so that is an
 //   error.
-// - If a new process has no model yet, the first program to arrive sends its state to that process.
-//   The new program loads the state when it reaches the same position, and the job waits for it
-//   there.
+// - If a process that has just joined has no model yet, the first program to arrive sends it its
+//   *state*, such as the model and the optimizer's state. The new program loads the state when it
+//   reaches the same position, and the job waits for it there.
 // - If the arrivals carry hashes of the model, the nodes that differ from the majority get the
 //   state of a node of the majority.
 //
@@ -34,17 +34,20 @@ class Meeting {
   // to the user.
   explicit Meeting(std::vector<NodeId> names);
 
+  // Notes that the node has no model yet, and must receive the state of another.
   void set_lacks_model(NodeId node) { need_state_.insert(node); }
   bool all_have_model() const { return need_state_.empty(); }
 
   // Returns an error message if the node is not at the same position as the others, and otherwise
   // an empty string.
   std::string on_arrival(NodeId node, const Arrival& arrival);
+  // The node has received the state that it needed.
   void on_state_received(NodeId node);
-  // Orders the transfers of state that are due, and returns the nodes that may now proceed.
+  // Puts messages into `out` that tell a node to send its state, if a transfer is due. Returns the
+  // nodes that may now proceed.
   std::vector<NodeId> take_released(Outbox& out);
 
-  // The first arrival at the current position.
+  // The announcement of the first program to arrive at the current position, if any has arrived.
   const std::optional<Arrival>& position() const { return position_; }
   bool all_have_proceeded() const { return released_ == names_.size(); }
   // Whether a program has asked for a pause after this step, to write a checkpoint.
@@ -57,15 +60,15 @@ class Meeting {
   void order_transfer(NodeId donor, Outbox& out);
 
   const std::vector<NodeId> names_;
-  std::set<NodeId> need_state_;
-  std::optional<NodeId> donor_;  // it is sending its state to those nodes
+  std::set<NodeId> need_state_;  // nodes that have no model, or one that differs
+  std::optional<NodeId> donor_;  // the node that is sending its state to `need_state_`
   // Whether the user has been told that the nodes' models differed.
   bool has_warned_of_drift_ = false;
 
   // At the current position.
   std::optional<Arrival> position_;
   NodeId first_to_arrive_;
-  std::vector<std::optional<uint64_t>> hashes_;  // by rank
+  std::vector<std::optional<uint64_t>> hashes_;  // of the nodes' models, by rank
   std::vector<NodeId> waiting_;                  // they have arrived, and may not proceed yet
   // The number of programs that were allowed to proceed.
   size_t released_ = 0;

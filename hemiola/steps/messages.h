@@ -1,12 +1,18 @@
 // The messages of the protocol for *exact steps* (state_machine.h), in the order in which a step
 // uses them. An exact step is a synchronous training step whose result does not depend on which
-// nodes computed it. Nodes are named by their rank, so the *leader*, which coordinates them, is
-// node 0. A *program* is the user's training loop on one node. The *open* step is the current one,
-// and a step is *committed* when every node has its result.
+// nodes computed it. Its batch is cut into *micro-batches*. Each node adds up the gradient tensors
+// of the micro-batches that it computes, in fixed point, and these sums are then added across the
+// nodes. Nodes are named by their rank, so the *leader*, which coordinates them, is node 0. A
+// *program* is the user's training loop on one node. The *open* step is the current one, and a step
+// is *committed* when every node has its result. A *collective operation* is a call, such as a
+// barrier, that all programs make together.
 //
-// All of them travel in streams (core/streams.h), which neither lose nor reorder them. decode()
-// throws Error for a body that is malformed. The messages that carry tensors and state are
-// described in chunked_sum.h and state_transfer.h.
+// Some messages serve *local steps* instead, in which each node trains its own copy of the model on
+// its share of the micro-batches, without waiting for the others.
+//
+// All messages travel over channels that neither lose nor reorder them (core/streams.h). `Kind::`
+// names a message's type on the wire. decode() throws Error for a body that is malformed. The
+// messages that carry tensors and state are described in chunked_sum.h and state_transfer.h.
 #pragma once
 
 #include <cstdint>
@@ -27,7 +33,7 @@ inline constexpr NodeId kLeader{0};
 // committed.
 struct OpenStep {
   uint64_t step = 0;
-  uint32_t repeats = 0;       // how often it was repeated because a value did not fit its range
+  uint32_t repeats = 0;       // how often the step was repeated because of an unsuitable range
   std::vector<Range> ranges;  // by tensor: its fixed-point range (fixed_point.h)
 
   void write(Writer& out) const;
@@ -35,7 +41,7 @@ struct OpenStep {
 };
 
 // Describes a micro-batch that a node has added to its sum.
-// `largest` has, for each tensor, the exponent of its largest value.
+// `largest` has, for each tensor, the floating-point exponent of its largest value.
 struct MicroBatchReport {
   uint32_t index = 0;
   uint64_t examples = 0;
@@ -56,9 +62,10 @@ struct MicroBatchesAdded {
   static MicroBatchesAdded read(Reader& in);
 };
 
-// How far local steps have been planned (local_planner.h).
+// The leader plans each node's share of a local step in advance (local_planner.h). This says how
+// far it has come.
 struct LocalPlanning {
-  uint64_t planned_steps = 0;  // all steps below this one
+  uint64_t planned_steps = 0;  // all steps below this number are planned
   // The programs pause when they have done this many steps, to average their models. 0: never.
   uint64_t pause_at = 0;
 };
@@ -66,9 +73,9 @@ struct LocalPlanning {
 // Kind::step_status, node -> leader, after each change of the set of nodes: how far the node has
 // come.
 struct StepStatus {
-  bool has_model = false;  // false in a new process, until it has received the state
+  bool has_model = false;  // false in a new process, until it has received the model
   OpenStep open;
-  std::vector<MicroBatchReport> added;  // in the open step
+  std::vector<MicroBatchReport> added;  // the micro-batches in its sum of the open step
   LocalPlanning planning;
 
   void write(Writer& out) const;
@@ -82,7 +89,7 @@ struct Arrival {
   uint64_t steps_done = 0;
   uint32_t micro_batches = 0;  // of the step; 0 at a collective operation
 
-  std::optional<uint64_t> model_hash = {};  // if the models are to be compared here
+  std::optional<uint64_t> model_hash = {};  // if the nodes check here that their models agree
   bool wants_pause = false;                 // see StepOutcome::pause
 
   bool is_step() const { return micro_batches > 0; }
@@ -109,10 +116,10 @@ struct StepsFailed {
 };
 
 // Kind::assignment, leader -> node: compute the micro-batches `leased` of the open step, and then
-// `index`. Only the last one needs a Claim.
+// `index`. The leased ones are given to no other node, so only `index` needs a Claim (see below).
 struct Assignment {
   uint32_t index = 0;
-  // Those that are planned for this node later, so that it can prefetch their data.
+  // The micro-batches that are planned for this node later, so that it can prefetch their data.
   std::vector<UpcomingMicroBatch> upcoming;
   std::vector<uint32_t> leased = {};
 
@@ -120,9 +127,10 @@ struct Assignment {
   static Assignment read(Reader& in);
 };
 
-// Kind::lease_returned, node -> leader, answers Kind::revoke_lease, which has no body. The node
-// gives up the last `count` micro-batches of its Assignment. It keeps the one before them, which it
-// may have begun, and will claim it. A node that has already sent its Claim does not answer.
+// Kind::lease_returned, node -> leader, answers Kind::revoke_lease, a message without a body by
+// which the leader takes work back from a slow node. The node gives up the last `count`
+// micro-batches of its Assignment. It keeps the one before them, which it may have begun, and will
+// claim it. A node that has already sent its Claim does not answer.
 struct LeaseReturned {
   uint32_t count = 0;
 
@@ -142,11 +150,12 @@ struct Claim {
   static Claim read(Reader& in);
 };
 
-// Kind::begin_sum, leader -> all: every micro-batch is in the sum of one node. This has all results
-// of the step except for the tensors. `largest` is as in MicroBatchReport.
+// Kind::begin_sum, leader -> all: every micro-batch is in the sum of one node, so the nodes can
+// begin to add up their sums. The message has all results of the step except for the tensors.
+// `largest` is as in MicroBatchReport.
 struct StepOutcome {
   uint32_t micro_batches = 0;
-  StepTotals totals;
+  StepTotals totals;              // examples, weight and mean values of the whole step
   std::vector<Exponent> largest;  // by tensor
   // All programs should wait for each other before the next step, to write a checkpoint or to stop.
   bool pause = false;
@@ -159,7 +168,7 @@ struct StepOutcome {
 struct LocalStepBegun {
   uint64_t step = 0;
   uint32_t micro_batches = 0;  // of the whole step
-  bool wants_pause = false;
+  bool wants_pause = false;    // asks the leader to set LocalPlanning::pause_at
 
   void write(Writer& out) const;
   static LocalStepBegun read(Reader& in);
@@ -170,7 +179,7 @@ struct Share {
   uint32_t first = 0, end = 0, total = 1;
 
   bool empty() const { return first == end; }
-  // The same part of a step that has turned out to have another number of micro-batches.
+  // Rescales this share for a step that has `micro_batches` instead of the expected `total`.
   Share of(uint32_t micro_batches) const {
     const auto scaled = [&](uint64_t n) {
       return static_cast<uint32_t>(n * micro_batches / total);

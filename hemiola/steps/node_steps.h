@@ -1,13 +1,15 @@
-// One node's state in the exact steps protocol (synchronous training; see state_machine.h). It
-// outlives changes of the set of nodes, whereas the state machine is created anew after each. The
-// *program* is the user's training loop. The *open* step is the current one, and a step is
+// One node's state in the protocol for *exact steps*, which are synchronous training steps whose
+// result does not depend on the number of nodes or on failures. This state outlives changes of the
+// set of nodes, whereas the protocol's state machine (state_machine.h) is created anew after each.
+//
+// The *program* is the user's training loop. The *open* step is the current one, and a step is
 // *committed* when every node has its *result*, the sum of the gradients of all micro-batches.
 //
-// Thread safety: it belongs to the event loop, with two exceptions that need no lock, because the
-// protocol makes the loop leave these parts alone meanwhile:
+// Thread safety: it belongs to the thread of the node's event loop, with two exceptions that need
+// no lock, because the protocol makes the loop leave these parts alone meanwhile:
 //
-// - The program calls add() after it has got the permission to add a micro-batch (an accepted
-//   Claim), and before it reports that it has done so.
+// - The program calls add() after its request to add a micro-batch (a Claim) has been granted, and
+//   before it reports that it has added it.
 // - The program uses the result after the commit of a step, until it reaches the next step.
 #pragma once
 
@@ -28,7 +30,8 @@ struct NodeSteps {
   }
   NodeSteps(const NodeSteps&) = delete;
 
-  // Adds one of the `micro_batches` micro-batches of the open step.
+  // Adds the gradients of micro-batch number `index` to the accumulator. The open step has
+  // `micro_batches` of them in all. Returns a description of the micro-batch for the leader.
   const MicroBatchReport& add(uint32_t index, uint32_t micro_batches, const Contribution& what) {
     const double weight = what.weight < 0 ? static_cast<double>(what.examples) : what.weight;
     return added.emplace_back(index, what.examples, weight, what.values,
@@ -44,15 +47,20 @@ struct NodeSteps {
   // program takes it.
   std::optional<Snapshot> snapshot;
 
+  // The open step's number, and the range in which each tensor is summed in fixed point.
   OpenStep open;
   std::vector<MicroBatchReport> added;  // the micro-batches of the open step in the accumulator
-  // Set while the accumulator has the whole result of the open step, which is not committed yet.
+  // Set while the accumulator has the whole result of the open step, which is not committed yet. A
+  // StepOutcome has all results of a step other than the gradients, such as its mean loss.
   std::optional<StepOutcome> uncommitted;
   StepOutcome committed;  // of the step before the open one
 
-  // Local steps (local_planner.h), which leave all of the above but the state alone.
-  LocalPlanning planning;
-  std::map<uint64_t, Share> shares;  // by step, from the program's current one on
+  // The remaining members are for *local steps*, in which each node trains its own copy of the
+  // model and does not wait for the others (local_planner.h). Of the members above, such steps need
+  // only the program's state (`has_model` and `snapshot`).
+  LocalPlanning planning;  // up to which step the leader has divided the micro-batches among nodes
+  // The micro-batches that this node is to train on, by step, from the program's current step on.
+  std::map<uint64_t, Share> shares;
 };
 
 }  // namespace hemiola::steps

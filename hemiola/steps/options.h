@@ -1,5 +1,13 @@
-// The options of the exact steps protocol (state_machine.h): synchronous training in which the
-// nodes sum the gradients of micro-batches, by default in fixed point. They are equal on all nodes.
+// The options of the protocol for *exact steps* (state_machine.h). They are equal on all nodes.
+//
+// Exact steps are synchronous training steps. The leader assigns the micro-batches of a step to the
+// nodes. Each node adds their gradients to its own sum, and an all-reduce adds up these sums. By
+// default the sums are in fixed point, so that the result does not depend on who computed what. A
+// node needs the leader's permission to add a micro-batch, because a slow node's micro-batch may
+// also be given to a second node. A *lease* is that permission for several micro-batches at once.
+//
+// The protocol also serves *local steps*, in which each node trains its own copy of the model. The
+// leader then only *plans* each step, that is, divides its micro-batches among the nodes.
 #pragma once
 
 #include <cstddef>
@@ -11,15 +19,16 @@
 
 namespace hemiola::steps {
 
-// Deliberate defects. Tests enable them as negative controls, to show that their checks work.
+// Deliberate defects. Tests enable them to show that their checks detect such defects.
 enum class Sabotage : uint8_t {
   none,
-  accepts_duplicates,   // a micro-batch that was computed twice is added twice
-  forgets_added,        // after the set of nodes changes, a node does not say what it has added
+  accepts_duplicates,  // a micro-batch that was computed twice is added twice
+  // After the set of nodes changes, a node does not tell the leader what it has already added.
+  forgets_added,
   commits_early,        // a step counts as complete as soon as one node has its result
   ignores_overflow,     // a step is not repeated if its values do not fit the fixed-point range
   forgets_plans,        // after the set of nodes changes, local steps are planned a second time
-  keeps_revoked_lease,  // a node adds leased micro-batches although it has returned them
+  keeps_revoked_lease,  // a node adds leased micro-batches although it has given up the lease
 };
 
 // How large messages and leases are. Tests change them, so that a small job behaves like a large
@@ -27,16 +36,18 @@ enum class Sabotage : uint8_t {
 struct Tuning {
   size_t chunk_values = size_t{32} << 10;        // values in a message of the all-reduce
   size_t state_chunk_bytes = size_t{256} << 10;  // in a message that copies the model to a node
-  uint32_t window = 32;                          // messages that may be unanswered
-  // An assignment covers about this much computing time for each node of the job (scheduler.h). The
-  // leader then makes one assignment in this time, however many nodes there are.
+  // How many messages of the all-reduce, or of a model transfer, may be in flight at once.
+  uint32_t window = 32;
+  // The leader assigns a node as many micro-batches at once as take about this time multiplied by
+  // the number of nodes (scheduler.h). It thus makes about one assignment per this interval,
+  // however many nodes there are.
   Duration time_between_assignments = microseconds(300);
   Sabotage sabotage = Sabotage::none;
 };
 
 struct Options {
-  std::vector<SummedTensor> tensors;
-  SumPrecision precision = SumPrecision::fixed64;
+  std::vector<SummedTensor> tensors;               // what is summed, such as the gradients
+  SumPrecision precision = SumPrecision::fixed64;  // fixed64 is 64-bit fixed point
   Tuning tuning = {};
 };
 

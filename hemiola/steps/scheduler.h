@@ -4,17 +4,18 @@
 // If each node's share of the micro-batches is fixed in advance, every wrong estimate of a speed
 // delays the step. If micro-batches are assigned on demand, nodes cannot prefetch their data. So
 // the scheduler combines the two. One step ahead it plans a share for each node, in proportion to
-// the measured speeds. A node works through its own share, and then takes from the end of the share
-// that would take longest.
+// the measured speeds. A node works through its own share, and then takes micro-batches from the
+// end of the share that another node would need longest to finish.
 //
 // Near the end of a step, a slow node gets no micro-batch that the faster ones would reach sooner.
-// When nothing is left to assign, an idle node duplicates a micro-batch that another node is
-// computing, if it would clearly finish first. Only the result of the first node to finish (to
-// *claim* the micro-batch) is added to the gradient.
+// When nothing is left to assign, an idle node (one that is waiting for work) duplicates a
+// micro-batch that another node is computing, if it would clearly finish first. Only the result of
+// the first node to finish (to *claim* the micro-batch) is added to the gradient.
 //
 // If micro-batches are so short or nodes so many that their claims would overload the scheduler, a
-// node gets several of its share at once, as a *lease* (lease.h). Leased micro-batches cannot be
-// duplicated, so when an idle node could help with them, the lease is revoked first.
+// node gets several of its share at once, as a *lease*, and need not claim them one by one
+// (lease.h). Leased micro-batches cannot be duplicated, so when an idle node could help with them,
+// the lease is revoked first.
 #pragma once
 
 #include <algorithm>
@@ -30,30 +31,33 @@ namespace hemiola::steps {
 
 class MicroBatchScheduler {
  public:
-  // Leases are so long that the scheduler makes about one assignment in `time_between_assignments`.
-  // With zero there are no leases.
+  // The number of micro-batches in a lease is chosen such that the scheduler makes about one
+  // assignment per `time_between_assignments`. With zero there are no leases.
   explicit MicroBatchScheduler(uint32_t nodes, Duration time_between_assignments = {});
 
-  // Begins a step, or begins it again after a failure or an overflow of its fixed-point sum.
-  // `accepted` says for each micro-batch whether a node has it in its sum already.
+  // Begins a step, or begins it again after a failure or after the fixed-point sum of its gradients
+  // has overflowed. `accepted` says for each micro-batch whether its gradient is already in some
+  // node's local sum.
   void open(uint64_t step, std::vector<bool> accepted);
   // The node's training loop has reached the open (current) step, and is not computing anything.
   void set_idle(NodeId node);
-  // The node has computed a micro-batch. Returns whether it is the first one to have done so in the
-  // open step.
+  // The node has computed micro-batch number `index` of `step`. Returns whether it is the first one
+  // to have done so in the open step.
   bool claim(NodeId node, uint64_t step, uint32_t index, Instant now);
   // The node has answered a revocation, and gives up the last `count` of its micro-batches.
   void on_lease_returned(NodeId node, uint32_t count, Instant now);
 
-  // Finds work for idle nodes.
+  // The result of assign().
   struct Decisions {
     std::vector<std::pair<NodeId, Assignment>> assignments;
     std::vector<NodeId> revocations;  // of these nodes' leases
-    // When to call assign() again if nothing else happens, because a micro-batch will then be late.
+    // When to call assign() again if nothing else happens, because a micro-batch will then be so
+    // overdue that an idle node should help.
     std::optional<Instant> ask_again;
 
     void ask_again_by(Instant when) { ask_again = std::min(when, ask_again.value_or(when)); }
   };
+  // Finds work for idle nodes.
   Decisions assign(Instant now);
 
  private:
@@ -61,9 +65,9 @@ class MicroBatchScheduler {
   struct Task {
     uint64_t step = 0;
     uint32_t index = 0;
-    Instant since;
+    Instant since;  // when it was assigned
     std::vector<uint32_t> leased;
-    bool is_revoked = false;  // and the node has not answered yet
+    bool is_revoked = false;  // the lease was revoked, and the node has not answered yet
 
     double micro_batches() const { return static_cast<double>(leased.size() + 1); }
   };
@@ -76,14 +80,15 @@ class MicroBatchScheduler {
     std::optional<Task> task;
     std::deque<uint32_t> share;  // of the open step: planned for this node, and not assigned yet
     std::pair<uint32_t, uint32_t> next_share;  // of the next step: the first index and the end
-    double seconds = 0;                        // for a micro-batch; 0: not measured yet
+    double seconds = 0;                        // estimated per micro-batch; 0: not measured yet
   };
 
   double seconds_of(const Node& node) const { return node.seconds > 0 ? node.seconds : typical_; }
   void plan_next_step(uint32_t count);
   // Updates the node's estimate with the time that one micro-batch took.
   void measure(Node& node, double seconds);
-  Instant due(const Node& node) const;  // REQUIRES: it has a task
+  // When the node is expected to finish its task. REQUIRES: it has one.
+  Instant due(const Node& node) const;
   Duration time_left(const Node& node, Instant now) const;
   // If faster nodes would finish all unassigned micro-batches before this node finishes one,
   // returns when to check that again.
@@ -105,8 +110,8 @@ class MicroBatchScheduler {
   // By micro-batch: it has been claimed, or belongs to a task with a lease. Other claims are
   // refused.
   std::vector<bool> accepted_;
-  uint32_t unassigned_ = 0;  // in all shares
-  double typical_ = 0;       // the latest estimate of any node, for those that have none
+  uint32_t unassigned_ = 0;  // the number of micro-batches in all shares
+  double typical_ = 0;       // the latest Node::seconds of any node, for those without their own
 };
 
 }  // namespace hemiola::steps

@@ -1,27 +1,38 @@
-// The protocol of exact steps (include/hemiola/exact_steps.h) on one node.
+// The protocol of *exact steps* on one node. These are synchronous data-parallel training steps
+// whose result does not depend on the number of nodes or on failures
+// (include/hemiola/exact_steps.h). The batch of a step is divided into micro-batches, whose
+// gradients are summed.
 //
 // In synchronous training every node must apply the same gradient. Here that gradient must also be
 // the same whichever nodes have computed it, and a failure must neither lose a micro-batch nor
 // count one twice. A step therefore goes as follows:
 //
-//   1. Each node's *program*, which is the user's training loop, arrives at the step (meeting.h),
-//      and the leader, the node that coordinates the job, assigns it micro-batches (scheduler.h).
-//   2. A micro-batch may be computed on two nodes, but a sum cannot be taken apart. So a node asks
-//      the leader for permission (*claims* it) before it adds it to its own sum (accumulator.h).
-//      In a large job, the leader gives that permission for several in advance (lease.h).
-//   3. When all micro-batches are added, the leader checks that the values fit their fixed-point
-//      ranges (fixed_point.h). The nodes then add up their sums (chunked_sum.h).
-//   4. Each node tells the leader that it has the whole result. When all have, the leader opens the
-//      next step, which commits this one. Only then do the programs see the result.
+//   1. Each node's *program*, which is the user's training loop, announces that it has *arrived* at
+//      the step (meeting.h), and the leader, the node that coordinates the job, assigns it
+//      micro-batches (scheduler.h).
+//   2. A slow node's micro-batch may also be given to a second node, but a gradient cannot be
+//      removed from a sum. So a node *claims* a micro-batch, by asking the leader for permission,
+//      before it adds the gradient to its own sum, the *accumulator* (accumulator.h). In a large
+//      job, the leader gives that permission for several micro-batches in advance, as a *lease*
+//      (lease.h).
+//   3. When all micro-batches are added, the leader checks that the gradients fit the ranges of the
+//      fixed-point numbers in which they are summed (fixed_point.h). The nodes then add up their
+//      sums (chunked_sum.h).
+//   4. Each node tells the leader that it has the whole result. When all have, the leader *opens*
+//      (begins) the next step, which *commits* this one, that is, makes it final. Only then do the
+//      programs see the result.
 //
 // Steps 3 and 4 need nothing from the programs, so a node whose program is still busy with a
 // duplicated micro-batch delays nobody.
 //
-// Local steps use only the meetings of this protocol, and a plan of their own (local_planner.h).
+// The class also serves *local steps*, in which each node trains its own copy of the model and no
+// gradients are summed. Of the above, they use only the announcements of arrival. The leader sends
+// a *plan* for each local step, with each node's *share* of its micro-batches (local_planner.h).
 //
 // A state machine lives for one *generation*, the time between two changes of the set of nodes (the
-// members), and starts from what its predecessor has left in NodeSteps, the node's lasting state of
-// this protocol. coordinator.h explains how the leader finds out where the job is.
+// members), and starts from what its predecessor has left in NodeSteps, the part of this protocol's
+// state that outlives a generation. coordinator.h explains how the leader then finds out which step
+// is open and which micro-batches have been added.
 //
 // Invariants:
 // - Among the members, each micro-batch of the open step is in at most one accumulator.
@@ -46,7 +57,7 @@ class StepStateMachine : public StateMachine {
  public:
   // `steps` must outlive this. `self` is this node's rank, and `members` are the NodeIds by rank.
   // `cluster` has callbacks into the state machine that manages the members. The node has one
-  // worker.
+  // worker thread, which runs the program.
   StepStateMachine(NodeSteps& steps, NodeId self, const std::vector<NodeId>& members,
                    ClusterLink cluster);
 
@@ -61,6 +72,8 @@ class StepStateMachine : public StateMachine {
   void on_lease_revoked(Outbox& out);
   void send_reports(Outbox& out);
   void on_plan(const LocalStepPlan& plan);
+  // Once another node's model and optimiser have arrived, stores them for the program and tells the
+  // leader.
   void keep_received_state(Outbox& out);
 
   // Each of these takes the program's call (its blocking request to this state machine) as far as
@@ -73,24 +86,24 @@ class StepStateMachine : public StateMachine {
 
   NodeSteps& steps_;
   const NodeId self_;
-  Streams streams_;
+  Streams streams_;                         // reliable, ordered delivery to the other nodes
   std::optional<Coordinator> coordinator_;  // on the leader
-  ChunkedSum sum_;
-  StepOutcome outcome_of_sum_;
+  ChunkedSum sum_;                          // adds up the accumulators of all nodes
+  StepOutcome outcome_of_sum_;              // the summed step's results, except the gradients
   // These three transfer the program's state (its model and optimiser) to a node that lacks it.
   StateReceiver receiver_;
   std::optional<Snapshot> received_;
   std::optional<StateSender> sender_;
 
-  StepCall* call_ = nullptr;      // in which the program waits
-  bool has_arrived_ = false;      // the leader has been told, and the program has not proceeded yet
-  bool has_claimed_ = false;      // the leader has been asked, and the program has no answer yet
-  bool has_begun_ = false;        // the same for the share of a local step
-  MicroBatchesAdded unreported_;  // those of a lease, which are reported together
+  StepCall* call_ = nullptr;      // the call in which the program waits, if any
+  bool has_arrived_ = false;      // the arrival was sent, and the program has not proceeded yet
+  bool has_claimed_ = false;      // a claim was sent, and the program has no answer yet
+  bool has_begun_ = false;        // a local step's start was sent, and the program has no share yet
+  MicroBatchesAdded unreported_;  // added under a lease; they are reported to the leader together
 
-  // From the leader, until the program takes them.
-  bool knows_open_step_ = false;  // no call is served until this is set
-  bool may_proceed_ = false;
+  // What the leader has sent, which is kept until the program takes it.
+  bool knows_open_step_ = false;          // no call is served until this is set
+  bool may_proceed_ = false;              // the answer to the program's arrival
   std::optional<SendState> state_order_;  // to which nodes the program's state must be sent
   std::optional<Assignment> assignment_;  // a single micro-batch
   Lease lease_;

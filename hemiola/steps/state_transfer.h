@@ -1,10 +1,11 @@
-// Sends the state of the user's program (its model and optimiser), which may have gigabytes, from
-// one node to others, such as a node that has just joined.
+// Sends the state of the user's training program (its model and optimiser), which may take
+// gigabytes, from one node to others, such as a node that has just joined.
 //
 // The sender reads straight from the program's memory while the program waits. It sends the state
-// in chunks (Kind::state_chunk), and never more than a window of them ahead of the receiver's
-// confirmations (Kind::state_chunk_received), so it needs no copy of the whole. The first message
-// has the size and Snapshot::note, and each later one the next bytes.
+// in chunks (messages of Kind::state_chunk), each of which the receiver confirms
+// (Kind::state_chunk_received). Only a fixed number of chunks, the *window*, may be unconfirmed at
+// a time, so the sender needs no copy of the whole state. The first message has the size and
+// Snapshot::note, and each later one the next bytes. Methods append the messages to send to `out`.
 #pragma once
 
 #include <cstddef>
@@ -23,8 +24,8 @@ namespace hemiola::steps {
 // A program's state as a node has received it.
 struct Snapshot {
   Bytes state;
-  std::string note;  // describes where in the program the state was saved
-  bool is_checkpoint = false;
+  std::string note;  // an encoding of the point in the training loop at which the state was saved
+  bool is_checkpoint = false;  // the state was read from a checkpoint, not sent by another node
 };
 
 class StateSender {
@@ -39,9 +40,9 @@ class StateSender {
 
  private:
   struct Progress {
-    size_t sent = 0;  // bytes
-    size_t part = 0, offset_in_part = 0;
-    uint32_t unconfirmed = 0;  // messages
+    size_t sent = 0;                      // bytes
+    size_t part = 0, offset_in_part = 0;  // where in parts_ the next chunk begins
+    uint32_t unconfirmed = 0;             // messages
   };
 
   void send_within_window(NodeId receiver, Progress& progress, Outbox& out);
@@ -55,12 +56,12 @@ class StateSender {
 
 class StateReceiver {
  public:
-  // Returns the snapshot with its last chunk, and is then ready for another one.
+  // Returns the snapshot once its last chunk has arrived, and is then ready for another snapshot.
   std::optional<Snapshot> on_chunk(NodeId sender, const Bytes& body, Outbox& out);
 
  private:
-  // Not a MutableBytes, whose allocator would keep this large buffer for reuse after it is freed,
-  // just when the first training step needs memory.
+  // This is not a MutableBytes, the usual type of message buffers, whose allocator would keep this
+  // large buffer for reuse after it is freed, just when the first training step needs memory.
   std::shared_ptr<std::byte[]> state_;
   size_t size_ = 0;
   std::string note_;

@@ -1,6 +1,7 @@
-// The loops that add the gradient tensor of one micro-batch to a node's sum, in fixed or floating
-// point, for one instruction set (kernels/vec.h). This header must not contain inline functions,
-// because it is compiled once for each instruction set.
+// The loops that add the gradient tensor of one micro-batch to the sum of the gradients that a node
+// has computed in this step. The sum is in fixed or floating point. There is one version of the
+// loops for each SIMD instruction set (kernels/vec.h). This header must not contain inline
+// functions, because it is compiled once for each instruction set.
 #pragma once
 
 #include <cstddef>
@@ -8,14 +9,15 @@
 
 namespace hemiola::steps {
 
-// Both add weight * values[i] to sum[i], or overwrite sum[i] if `first` is set. They return the
-// binary exponent of the product with the largest magnitude (fixed_point.h).
+// Both functions add weight * values[i] to sum[i], or overwrite sum[i] if `first` is set. They
+// return the biased IEEE 754 exponent of the product with the largest magnitude (fixed_point.h).
 struct SumKernels {
+  // One for each instruction set. `baseline` needs neither AVX2 nor AVX-512.
   static const SumKernels baseline, avx2, avx512;
 
   // `top` sets the scale: a product with this exponent would become an integer between 2^62 and
   // 2^63 (Range::top()). Products are rounded towards zero, to the same integers on every machine.
-  // Those that do not fit give an arbitrary sum.
+  // Products that are too large for this scale give an arbitrary sum.
   int (*add_fixed)(uint64_t* sum, const float* values, size_t count, float weight, int top,
                    bool first) = nullptr;
   int (*add_float)(float* sum, const float* values, size_t count, float weight,

@@ -27,11 +27,12 @@ class Background {
   Background(const Background&) = delete;
   Background& operator=(const Background&) = delete;
 
-  // Waits for a free buffer with a capacity of buffer_bytes(). post() returns it to the pool.
+  // Waits for a free buffer with a capacity of buffer_bytes(). Pass it to post(), after which it
+  // goes back to the pool when its task has run.
   Buffer buffer();
   size_t buffer_bytes() const { return buffer_bytes_; }
 
-  // `work` must not throw.
+  // post() queues a task that calls `work` with `buffer`. `work` must not throw.
   using Work = std::function<void(const Buffer&)>;
   void post(Work work, Buffer buffer = {});
 
@@ -42,6 +43,7 @@ class Background {
 
   // True if all posted work is done.
   bool idle() const;
+  // Blocks until idle() is true.
   void wait() const;
 
  private:

@@ -1,8 +1,10 @@
-// Writes consistent checkpoints of a distributed run, in bounded memory. A checkpoint consists of
-// *shards*, which are files with one node's share of the state, and a *manifest* that lists them. A
-// node's *part* is its shards with a partial manifest that lists only these. Training pauses while
-// the state is copied into a pool of buffers. A node whose state is larger than the pool waits for
-// its disk until the rest fits.
+// Writes consistent checkpoints of a distributed training run, in bounded memory. The model is
+// either in *tables*, matrices of parameters whose rows are spread over the nodes, or in
+// *replicas*, the workers' own copies of it. A checkpoint consists of *shards*, which are files
+// with one node's share of the state, and a *manifest* that lists them. A node's *part* is its
+// shards with a partial manifest that lists only these. Training pauses while the state is copied
+// into a pool of buffers. A node whose state is larger than the pool waits for its disk until the
+// rest fits.
 //
 // A checkpoint is taken at a point where no worker trains, usually between epochs:
 //
@@ -12,9 +14,9 @@
 //   4. When node 0 has found all partial manifests, it writes the full manifest, which completes
 //      the checkpoint. Only then does it remove older checkpoints.
 //
-// Every node must either see the folder or upload its files to it (FileStore::is_remote). Otherwise
-// no checkpoints are written and a warning is logged. A disk failure loses that one checkpoint and
-// logs a warning, but training continues.
+// Every node must either see the folder in its file system, or upload its files to it over the
+// network (FileStore::is_remote). Otherwise no checkpoints are written and a warning is logged. A
+// disk failure loses that one checkpoint and logs a warning, but training continues.
 #pragma once
 
 #include <atomic>
@@ -50,15 +52,16 @@ class Checkpoints {
   // Node 0's background thread calls this with the folder of each checkpoint that is complete.
   using OnSaved = std::function<void(const std::string& folder)>;
 
-  // `about` holds the fields of the manifest that are the same in all checkpoints of the run. The
-  // row names in `data` must outlive this object. `elapsed` is the training time in seconds before
-  // the run was resumed.
+  // `about` holds the fields of the manifest that are the same in all checkpoints of the run.
+  // `data` describes the tables and the training data, and the names of rows to which it refers
+  // must outlive this object. `store` is the file system to write to. `elapsed` is the training
+  // time in seconds before the run was resumed.
   Checkpoints(CheckpointOptions options, Manifest about, JobData data, double elapsed, Log log,
               const FileStore& store = disk(), OnSaved on_saved = {});
   // Waits for the checkpoint that is being written.
   ~Checkpoints();
 
-  // The content of each file of this node. Empty for all workers but the node's first.
+  // The content of each shard of this node. Empty for all workers but the node's first.
   using Contents = std::vector<ShardContent>;
 
   // The state of the run at the moment of a checkpoint.
@@ -73,10 +76,12 @@ class Checkpoints {
     const TableSet& tables;
     ReplicaSet* replicas = nullptr;  // whole copies of the model, if the job averages them
     uint64_t examples = 0;           // the number of examples in a pass over the data
-    std::function<void()> gather;    // brings the whole model to each node; all workers call it
+    // If it is set, all workers call it before the state is copied. It brings the whole model to
+    // each node.
+    std::function<void()> gather;
     std::function<std::vector<EpochRecord>()> epochs;  // returns each epoch's times and metrics
-    // What has happened to the rows of failed nodes so far. It is saved so that a resumed run still
-    // reports the rows that were lost.
+    // How many rows of failed nodes have been recovered or lost so far. It is saved so that a
+    // resumed run still reports the rows that were lost.
     RowsRecovered recovered{};
     const Contents* held = nullptr;  // if set, it is written instead of the current state
     // Returns the state of the user's training code. If it is set, worker 0 calls it when a
@@ -84,15 +89,15 @@ class Checkpoints {
     // returns.
     std::function<ProgramState()> program_state;
   };
-  // Takes a checkpoint if one is due. This is a collective: every worker of the job must call it at
-  // the same points. REQUIRES: no worker trains, all updates have been applied to the tables, and
-  // no averaging of replicas is in progress.
+  // Takes a checkpoint if one is due according to the configured interval. This is a collective:
+  // every worker of the job must call it at the same points. REQUIRES: no worker trains, all
+  // updates have been applied to the tables, and no averaging of replicas is in progress.
   using Sum = WorkerSum;
   void at(const Point& point, WorkerPort& port, const Sum& sum);
   // A collective like at(), which copies the state into memory for later use as Point::held.
   std::optional<Contents> hold(const Point& point, WorkerPort& port, const Sum& sum);
   // A collective that waits for the checkpoint being written. Returns true on all workers if it has
-  // failed because a disk was full.
+  // failed because a disk was full. `place` gives this node's rank and its workers.
   bool settle(const Place& place, WorkerPort& port, const Sum& sum);
   // On node 0: whether workers that have trained for `seconds` without interruption should pause
   // for a checkpoint. `elapsed` is the time since the run began.
@@ -102,7 +107,7 @@ class Checkpoints {
   }
 
   // Call this when the set of nodes changes. Node 0 then waits only briefly for the other nodes'
-  // parts.
+  // parts, because those of a failed node never arrive.
   void hurry() { short_timeout_ = true; }
   // Call this when the run has ended, successfully or not. Waits for the checkpoint being written.
   void finish(bool ok);
@@ -124,27 +129,25 @@ class Checkpoints {
     std::vector<std::shared_ptr<ShardFile>> files;   // one per table, or one for all replicas
     std::shared_ptr<ProgramStateFile> program_file;  // null without Point::program_state
     uint32_t node = 0;
-    bool last = false;
+    bool last = false;  // Point::last
   };
 
   bool due(const Point& point, WorkerPort& port, const Sum& sum) const;
   struct Next {
-    uint32_t sequence = 0;    // 0 to skip, because the previous one is still being written
+    uint32_t sequence = 0;  // the checkpoint's number; 0 if the previous one is still being written
     bool has_folder = false;  // node 0 has created it
   };
   // Step 1 above. `acts_for_node` is true in the node's first worker.
   Next agree(const Point& point, bool acts_for_node, const Sum& sum);
   std::string path_of(uint32_t sequence) const;
   bool make_folder(const std::string& path) const;
-  // Whether all nodes can see the checkpoint's folder.
-  enum class Visibility : uint8_t {
-    not_by_all,
-    by_all,
-    by_transfer
-  };  // by_transfer: some nodes upload
+  // Whether all nodes can see the checkpoint's folder. `by_transfer` means that some of them upload
+  // their files instead.
+  enum class Visibility : uint8_t { not_by_all, by_all, by_transfer };
   Visibility check_visibility(const Point& point, uint32_t sequence, bool acts_for_node,
                               const Sum& sum);
-  // Step 2. Returns false if no consistent snapshot was found.
+  // Step 2. Returns false if no consistent snapshot was found, because rows kept moving between
+  // nodes.
   bool copy(const Point& point, uint32_t sequence, WorkerPort& port, const Sum& sum);
   std::optional<Contents> content(const Point& point, WorkerPort& port, const Sum& sum);
   void begin_writing(const Point& point, uint32_t sequence, const Contents& contents);
@@ -163,15 +166,16 @@ class Checkpoints {
   // Only the first worker of the node writes these.
   std::vector<uint32_t> begun_;       // in order
   std::atomic<double> last_elapsed_;  // the run's time at the last checkpoint
-  CheckpointTotals totals_;           // except for the next three, from the background thread
+  // The statistics, except for the three counters below, which the background thread updates.
+  CheckpointTotals totals_;
   std::atomic<uint64_t> written_{0}, failed_{0}, bytes_{0};
-  std::atomic<bool> part_failed_{false};  // this node's part has failed since the last agree()
-  std::atomic<bool> short_timeout_{false};
-  std::atomic<bool> parts_lost_{false};  // missing parts will never arrive
+  std::atomic<bool> part_failed_{false};    // this node's part has failed since the last agree()
+  std::atomic<bool> short_timeout_{false};  // node 0 waits only briefly for missing parts
+  std::atomic<bool> parts_lost_{false};     // missing parts will never arrive
   // Whether the latest checkpoint met a full disk, and whether the run's final one is complete.
   std::atomic<bool> was_full_{false}, has_last_{false};
-  bool warned_of_unshared_folder_ = false;  // the warning about an unshared folder has been logged
-  Background background_;
+  bool warned_of_unshared_folder_ = false;  // that some node cannot see the folder
+  Background background_;                   // the background thread and its pool of buffers
 };
 
 }  // namespace hemiola

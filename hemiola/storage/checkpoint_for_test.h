@@ -1,4 +1,6 @@
-// For tests: the nodes of a job, each with a thread that acts as its worker at checkpoints.
+// For tests of checkpointing: imitates the nodes of a job within one process, without any training.
+// After each epoch, one thread for each node plays that node's worker and takes part in the
+// checkpoint. The model consists of tables, which are matrices of parameters.
 #pragma once
 
 #include <condition_variable>
@@ -47,8 +49,8 @@ class ThreadAllReduce {
   std::vector<double> sum_, result_;
 };
 
-// A stub of a worker's interface to its node. It allows no calls, and its clock advances by a
-// millisecond whenever it is read.
+// A stub of a worker's interface to its node. It fails the test if the worker makes a request to
+// the node, and its clock advances by a millisecond whenever it is read.
 class QuietPort final : public WorkerPort {
  public:
   explicit QuietPort(WorkerId worker) : worker_(worker) {}
@@ -64,9 +66,10 @@ class QuietPort final : public WorkerPort {
   Instant time_;
 };
 
-// A job whose rows show in which epoch they were saved. In epoch e every float of row k, including
-// the optimiser's state, is k + 1000 e.
+// A job whose tables show in which epoch they were saved. In epoch e every float of row k,
+// including the optimiser's state, is k + 1000 e.
 struct CheckpointedJob {
+  // Checkpoints are written to `folder` in the file system `store`, with the options `wanted`.
   CheckpointedJob(std::string folder, uint32_t nodes, const FileStore& store = disk(),
                   CheckpointOptions wanted = {.every = {.epochs = 1}, .buffer_bytes = 64})
       : options(std::move(wanted)) {
@@ -87,11 +90,14 @@ struct CheckpointedJob {
     }
   }
 
+  // The two tables: "words" has 23 rows of 3 parameters and 2 floats of optimiser state, and
+  // "plain" has 5 rows of 1 parameter.
   static std::vector<TestTable> shapes() {
     return {{"words", std::vector<std::vector<float>>(23, {0, 0, 0}), {}, 2},
             {"plain", std::vector<std::vector<float>>(5, {0}), {}, 0}};
   }
-  // The description of the job that each checkpoint stores.
+  // The description of the job that each checkpoint stores. The values are arbitrary: the model is
+  // matrix factorisation, and the synchronisation scheme is bulk synchronous parallel.
   static Manifest about() {
     Manifest m;
     m.job = "job";
@@ -101,6 +107,7 @@ struct CheckpointedJob {
     m.tables = stored_tables(data());
     return m;
   }
+  // The same two tables, in the form in which checkpoints describe them.
   static JobData data() {
     return {{{{"words", 23, 5, 3, {}}, {}, {}}, {{"plain", 5, 1, 0, {}}, {}, {}}}};
   }
@@ -108,9 +115,11 @@ struct CheckpointedJob {
     return static_cast<float>(key + 1000 * epoch);
   }
 
-  // Simulates one more epoch, and then lets all nodes begin a checkpoint if one is due.
+  // Simulates one more epoch of this many `seconds`, and then lets all nodes begin a checkpoint if
+  // one is due. `last` says that it is the final epoch of the job.
   void epoch(bool last = false, double seconds = 1) {
     elapsed += seconds;
+    // Each epoch adds two finished entries (*passes*) to the log.
     progress_log.close(progress_log.pass(), {{0.5, 10}, {}, elapsed});
     progress_log.close(progress_log.pass(), {{}, {}, elapsed});
     const uint32_t now = progress_log.pass() / 2;
@@ -144,19 +153,21 @@ struct CheckpointedJob {
     epoch();
     settle();
   }
+  // Waits for the checkpoint that is being written.
   void settle() {
     for (const auto& c : checkpoints) c->finish(true);
   }
 
   CheckpointOptions options;
   std::vector<std::unique_ptr<TableSet>> sets;  // by node: its parameter tables
+  // Optional: supplies what a user's training program would save in addition to the tables.
   std::function<ProgramState()> program_state;
   std::mutex mutex;                // guards said and saved
   std::vector<std::string> said;   // the lines that were logged
-  std::vector<std::string> saved;  // the folders of the checkpoints that were announced
-  std::vector<std::unique_ptr<Checkpoints>> checkpoints;
-  ProgressLog progress_log;
-  double elapsed = 0;
+  std::vector<std::string> saved;  // the folders of the checkpoints that were reported as saved
+  std::vector<std::unique_ptr<Checkpoints>> checkpoints;  // by node: its writer of checkpoints
+  ProgressLog progress_log;  // the record of finished work, which each checkpoint stores
+  double elapsed = 0;        // the simulated training time in seconds
 };
 
 }  // namespace hemiola

@@ -1,4 +1,5 @@
-// The settings of the [checkpoint] section: how often and where the state of a run is saved.
+// The settings in the [checkpoint] section of a job's configuration file: how often and where the
+// state of a training run is saved.
 #pragma once
 
 #include <cstdint>
@@ -9,12 +10,13 @@
 
 namespace hemiola {
 
+// The interval between two checkpoints.
 struct CheckpointEvery {
   uint32_t epochs = 0;  // 0: not by epochs
   double seconds = 0;   // 0: not by time
 
   bool never() const { return epochs == 0 && seconds == 0; }
-  std::string name() const;  // as parse_every reads it
+  std::string name() const;  // as a text that parse_every() accepts, such as "3 epochs"
   friend bool operator==(const CheckpointEvery&, const CheckpointEvery&) = default;
 };
 
@@ -24,19 +26,22 @@ CheckpointEvery parse_every(std::string_view text);
 
 struct CheckpointOptions {
   CheckpointEvery every{.seconds = 600};
-  std::string folder;  // all nodes must see it
+  std::string folder;  // where checkpoints are written; all nodes must have access to it
   uint32_t keep = 2;   // how many of the newest checkpoints are kept
-  // Checkpoints are numbered, and `resumed` is the one that this run resumed from. The later ones,
-  // up to `last_before`, were damaged, and are deleted.
+  // Checkpoints are numbered, and `resumed` is the one that this run resumed from. `last_before` is
+  // the newest one that existed then. Those after `resumed` up to `last_before` were damaged, and
+  // are deleted.
   uint32_t resumed = 0, last_before = 0;
-  uint32_t buffer_bytes = 1 << 20;  // the size of each of the `buffers`
-  uint32_t buffers = 64;            // hold the data that wait to be written
-  // How long node 0 waits for the other nodes' parts of a checkpoint after it has written its own.
-  // The short timeout applies once it knows that a node may have failed.
+  // Data that wait to be written to disk are held in `buffers` buffers of `buffer_bytes` each.
+  uint32_t buffer_bytes = 1 << 20;
+  uint32_t buffers = 64;
+  // Each node writes its own part of a checkpoint. These timeouts say how long node 0 waits for
+  // another node's part after it has written its own, before it gives the checkpoint up. The short
+  // one applies once it knows that a node may have failed.
   double patience_seconds = 60, short_patience_seconds = 2;
 };
 
-// Registers the fields of `o` as settings that the user can set.
+// Registers `every`, `keep`, `folder` and `buffers` of `o` as settings that the user can set.
 void declare(Settings& s, CheckpointOptions& o);
 
 }  // namespace hemiola

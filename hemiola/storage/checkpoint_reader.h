@@ -1,8 +1,10 @@
 // Provides random access to a checkpoint: any row of the model, and the state of each worker. A job
-// can therefore resume with a different number of nodes.
+// can therefore resume with a different number of nodes. The model consists of *tables*, which are
+// matrices of parameters, and a *key* is the id of a row in its table.
 //
-// Rows are matched by name (row_match.h), so the training data may have been reordered, refreshed
-// or extended since the checkpoint was taken. New rows get their initial values.
+// Rows are matched by name, such as a user's id or a word (row_match.h), so the training data may
+// have been reordered, updated or extended since the checkpoint was taken. New rows get their
+// initial values.
 #pragma once
 
 #include <cstdint>
@@ -23,22 +25,24 @@
 
 namespace hemiola {
 
-// `manifest` describes the checkpoint's contents, and `now` the job's current tables (matrices of
-// parameters). Throws Error if the tables differ in shape or optimizer. Tables whose rows depend on
-// the data may have more rows or fewer.
+// `manifest` describes the checkpoint's contents, and `now` the job's current tables. Throws Error
+// if the tables differ in shape or optimizer. Tables whose rows depend on the data may have more
+// rows or fewer.
 void require_fits(const Manifest& manifest, const JobData& now);
 
 // Tables are read in bounded memory (stored_rows.h), and by one thread at a time. If the data have
 // changed, the mapping of rows takes another 4 bytes per row.
 class CheckpointReader {
  public:
-  // REQUIRES: the checkpoint is verified. Throws Error if its files contradict the manifest.
+  // With this constructor, keys are those of the checkpoint. REQUIRES: the checksums of its files
+  // have been verified, which is what GoodCheckpoint stands for. Throws Error if the files
+  // contradict the manifest.
   explicit CheckpointReader(GoodCheckpoint checkpoint);
   // With this constructor, keys refer to the job's current rows. It also throws Error if the tables
   // have different shapes, or if the checkpoint has none of the job's rows. In some tables
-  // (JobTable::exact) each row ends with *stamps*, floats that record which updates it contains.
-  // They are restored only with `keeps_stamps`, and only if the job's rows have as many as the
-  // checkpoint's.
+  // (JobTable::exact) each row ends with *stamps*, floats that record which updates it contains, so
+  // that work that is repeated after a failure does not count twice. They are restored only with
+  // `keeps_stamps`, and only if the job's rows have as many as the checkpoint's.
   CheckpointReader(GoodCheckpoint checkpoint, const JobData& now, bool keeps_stamps = false);
 
   const std::string& path() const { return good_.path; }
@@ -48,7 +52,8 @@ class CheckpointReader {
   bool same_rows() const;
   // Whether the current data contain fewer than half of the saved rows of some table.
   bool matches_few_rows() const;
-  // Describes changes in the data, such as "212 new entities, 3 are gone". Empty if there are none.
+  // Describes changes in the data, such as "212 new entities, 3 are gone" for a knowledge graph.
+  // Empty if there are none.
   std::string changes() const;
 
   // Copies a row's values followed by its optimiser state. If the checkpoint holds replicas (a copy
@@ -60,14 +65,17 @@ class CheckpointReader {
   // 64-bit ids), always in the same order. Throws Error if their ids are invalid.
   void each_in_partition(TableId table, uint32_t partition, const RowSource::Visit& visit) const;
 
-  // Copies a row of one worker's replica. REQUIRES: manifest().averages.
+  // Copies a row of one worker's replica. REQUIRES: manifest().averages, which says that the
+  // checkpoint holds replicas.
   void replica_row(WorkerId worker, TableId table, Key key, std::span<float> row) const;
 
   // The state that the averaging scheme (the method that synchronises the replicas) had on a node.
-  // Its methods throw Error for missing fields. REQUIRES: same_rows().
+  // It consists of named fields, and reading one that is missing throws Error. REQUIRES:
+  // same_rows().
   std::unique_ptr<StateFields> kept(uint32_t node) const;
-  // The momentum of the scheme, packed like the replicas' values, with zeros for new rows; empty if
-  // it had none.
+  // The momentum with which the averaging scheme applied the replicas' mean change, or nothing if
+  // it had none. It has one float per parameter, table by table and row by row, with zeros for new
+  // rows.
   std::vector<float> momentum() const;
 
   // The state that the user's program stored with the checkpoint, if any. Its bytes are
@@ -78,11 +86,12 @@ class CheckpointReader {
   }
 
  private:
-  // A tensor of rows.
+  // A matrix in a file of the checkpoint.
   struct RowsIn {
     std::span<const std::byte> bytes;
-    size_t length = 0;                                  // of a row
-    void copy(size_t row, std::span<float> out) const;  // its first floats
+    size_t length = 0;  // of a row
+    // Copies the first out.size() floats of the row.
+    void copy(size_t row, std::span<float> out) const;
   };
   // Where to find the rows of a table.
   struct Table {
@@ -90,11 +99,12 @@ class CheckpointReader {
     // By worker, if the checkpoint holds replicas. An entry may have only the last columns of each
     // row, in which case the others equal those of the first worker.
     std::vector<RowsIn> replicas;
-    RowsIn mean;
+    RowsIn mean;  // the mean of the replicas
     RowMatch match;
     uint32_t row_length = 0;  // in the job
-    // The floats after these get their initial values: stamps that have lost their meaning, or the
-    // optimizer's state, which a saved model lacks.
+    // How many floats at the start of a row are restored. The others get their initial values. They
+    // are stamps that are not restored, or the optimizer's state if the job starts from a saved
+    // final model, which lacks it.
     uint32_t restored_length = 0;
   };
 

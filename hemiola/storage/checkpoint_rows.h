@@ -1,6 +1,7 @@
 // When the node that owns a parameter row and all nodes that keep backups of it have failed, the
 // last checkpoint is the only source left. CheckpointRows restores such rows while the job keeps
-// running.
+// running. A row belongs to a *table* (a matrix of parameters), has a *key* (its id), and is part
+// of a *partition* (a group of rows that one node owns).
 #pragma once
 
 #include <cstdint>
@@ -16,27 +17,32 @@
 
 namespace hemiola {
 
-// Each node has one instance. The folder may also contain checkpoints of other runs, so the nodes
-// use the newest checkpoint that at least one of them knows to belong to this run.
+// Each node has one object of this class. The folder of checkpoints may also contain those of other
+// *runs* (executions of the job), so the nodes use the newest checkpoint that at least one of them
+// knows to belong to this run.
 class CheckpointRows final : public RowSource {
  public:
   using Log = std::function<void(Level, const std::string&)>;
 
-  // `begun` has the numbers of the checkpoints that this node began to write
+  // `begun` has the sequence numbers of the checkpoints that this node began to write
   // (Checkpoints::begun()). `resumed` is the path of the checkpoint that the run has resumed from,
-  // or empty. `now` describes the running job's tables, and the names (string ids) of rows in it
-  // must outlive this object.
+  // or empty. `now` describes the tables of the running job. It refers to the names of their rows,
+  // such as words or user ids, which must outlive this object.
   CheckpointRows(std::string folder, std::vector<uint32_t> begun, std::string resumed, JobData now,
                  Log log);
 
   // The newest of `begun` that is complete, which means that it has a manifest (the list of its
-  // files).
+  // files). 0 if there is none.
   uint32_t newest() override;
   // Verifies a portion of the checksums of the checkpoint with this number, and returns false if it
   // must be called again. It falls back to an older checkpoint if one is damaged.
   bool prepare(uint32_t number) override;
+  // Finishes what prepare() has left to do, and returns a description of the chosen checkpoint for
+  // log messages. An empty string means that no checkpoint is usable.
   std::string open(uint32_t number) override;
+  // For a table whose keys are 0 to n - 1: copies one row from the open checkpoint into `row`.
   bool fill(TableId table, Key key, std::span<float> row) override;
+  // For a table whose keys are any 64-bit ids: calls `visit` for each saved row of a partition.
   void each_in_partition(TableId table, uint32_t partition, const Visit& visit) override;
   void close() override { reader_.reset(); }
 
@@ -50,8 +56,8 @@ class CheckpointRows final : public RowSource {
   const std::string resumed_;
   const JobData now_;
   const Log log_;
-  std::optional<std::vector<std::string>> candidates_;  // while one is being chosen
-  std::optional<GradualVerifier> verifier_;             // of the last of them
+  std::optional<std::vector<std::string>> candidates_;  // set from prepare() until open()
+  std::optional<GradualVerifier> verifier_;             // verifies the last candidate
   std::optional<CheckpointReader> reader_;
 };
 

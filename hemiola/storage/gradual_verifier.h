@@ -1,8 +1,8 @@
 // Verifies the checksums of a checkpoint's files in portions.
 //
-// A running job that has lost rows of its model reloads them from a checkpoint. Reading gigabytes
-// in one call would keep the node from sending heartbeats, and the other nodes would take it for
-// failed.
+// A running job that has lost some rows of its model's parameter matrices with a failed node
+// reloads them from a checkpoint. Reading gigabytes in one call would keep the node from sending
+// heartbeats, and the other nodes would take it for failed.
 #pragma once
 
 #include <cstdint>
@@ -16,7 +16,7 @@ namespace hemiola {
 
 class GradualVerifier {
  public:
-  // `manifest` lists the checkpoint's files and their checksums.
+  // `folder` holds the checkpoint, and `manifest` lists the checkpoint's files and their checksums.
   GradualVerifier(std::string folder, const Manifest& manifest);
 
   // Reads at most `most_bytes`, and returns true when all files have been verified. Throws Error,
@@ -25,10 +25,10 @@ class GradualVerifier {
 
  private:
   const std::string folder_;
-  std::vector<StoredFile> files_;  // that remain; the last one is being read
+  std::vector<StoredFile> files_;  // those not verified yet; the last one is being read
   std::ifstream stream_;
-  uint64_t unread_ = 0;  // bytes of that file
-  uint32_t checksum_ = 0;
+  uint64_t unread_ = 0;    // the bytes of that file that remain to be read
+  uint32_t checksum_ = 0;  // of the bytes of that file that have been read
 };
 
 }  // namespace hemiola

@@ -4,7 +4,8 @@
 //   template <class F>
 //   void fields(F& f, Shape& s) { f("rows", s.rows), f("columns", s.columns); }
 //
-// Fields may be strings, numbers, bools, structs, and vectors and maps of these.
+// F is JsonWriter or JsonReader, and F::kReads is true for the reader. Fields may be strings,
+// numbers, bools, structs, and vectors and maps of these.
 #pragma once
 
 #include <cstdint>
@@ -28,7 +29,7 @@ class JsonWriter {
       return Json(value);
     } else {
       JsonWriter f;
-      fields(f, const_cast<T&>(value));  // which only reads it
+      fields(f, const_cast<T&>(value));  // a JsonWriter does not change the value
       return std::move(f.object_);
     }
   }
@@ -64,7 +65,8 @@ class JsonReader {
  public:
   static constexpr bool kReads = true;
 
-  // Error messages begin with `about`, for example "DIR/manifest.json is no manifest".
+  // Error messages begin with `about`, which says which file is malformed, for example
+  // "DIR/manifest.json is no manifest".
   JsonReader(std::string about, const Json& json) : about_(std::move(about)), json_(json) {}
 
   [[noreturn]] void fail(const std::string& what) const;
@@ -75,7 +77,8 @@ class JsonReader {
     if (!found) fail("`" + std::string(key) + "` is missing");
     take(*found, key, value);
   }
-  // Changes nothing if the field is missing or null.
+  // Reads an optional field, and changes nothing if it is missing or null. The last argument
+  // matters only to JsonWriter.
   template <class T>
   void maybe(const char* key, T& value, bool) const {
     const Json* found = json_.find(key);
@@ -83,6 +86,7 @@ class JsonReader {
   }
 
  private:
+  // Each take() converts `json` to `value`. `name` is the field's name for error messages.
   void take(const Json& json, const std::string& name, std::string& value) const;
   void take(const Json& json, const std::string& name, bool& value) const;
   void take(const Json& json, const std::string& name, uint64_t& value) const;

@@ -1,5 +1,5 @@
-// Finds a row of a saved dense table (whose keys are 0 to n - 1) without an index entry for each
-// key.
+// Finds a row of a saved dense table, which is a matrix of parameters whose rows have the keys 0 to
+// n - 1, without an index entry for each key.
 //
 // Each node saves its rows in a file called a shard. A shard lists them in groups called
 // partitions, and the keys of a partition are evenly spaced, for example 5, 1029, 2053. A few
@@ -18,7 +18,8 @@ class KeyRuns {
     uint32_t row = 0;  // within the shard
   };
 
-  // Takes the keys in the order of the files. Returns false if there are too many runs.
+  // Adds a key. Call it for all keys in the order in which the shards store them. Returns false if
+  // there are too many runs.
   bool add(uint32_t key, Position position);
   // Call it after the last add(). Returns whether it has proved that all keys are distinct and
   // below `rows`. It may return false for valid keys if their order is irregular.
@@ -30,11 +31,12 @@ class KeyRuns {
  private:
   struct Run {
     uint32_t first = 0, last = 0;
-    uint32_t step = 1;
+    uint32_t step = 1;       // the difference between consecutive keys
     uint32_t remainder = 0;  // first % step
     Position position;       // of the first key
   };
-  // The runs [begin, end) have the same step, and only they have keys in [first, last].
+  // The runs at the indices [begin, end) of runs_ have the same step, and only they have keys in
+  // [first, last].
   struct Group {
     uint32_t first = 0, last = 0;
     size_t begin = 0, end = 0;

@@ -1,4 +1,7 @@
 // For tests: saves small models as if any number of nodes had trained them, without running a job.
+// A model consists of *tables*, which are matrices of parameters. The rows of a *dense* table have
+// the keys 0 to n - 1, and those of a *sparse* table have arbitrary 64-bit ids as keys. Each node
+// *owns* (stores and saves) some *partitions*, which are groups of rows.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -22,9 +25,9 @@ namespace hemiola {
 
 struct TestTable {
   std::string name;
-  std::vector<std::vector<float>> rows;  // the values
+  std::vector<std::vector<float>> rows;  // each row's parameters, without the optimiser's state
   std::vector<std::string> names;        // of the rows; empty: they have none
-  uint32_t state_columns = 0;            // floats of optimiser state; in row k all are -k
+  uint32_t state_columns = 0;            // floats of optimiser state per row; in row k each is -k
   std::vector<uint64_t> ids = {};        // of the rows of a sparse table; empty: it is dense
   RowOptimizer optimizer = {};
 };
@@ -66,7 +69,7 @@ inline TableSpec spec_of(const TestTable& table) {
   return {table.name, rows, values + table.state_columns, values, {}, table.optimizer};
 }
 
-// Supplies the rows of TestTables to the engine, as a checkpoint would.
+// Supplies the rows of TestTables to a node's tables (TableSet::load()), as a checkpoint would.
 class TestRows final : public RowSource {
  public:
   explicit TestRows(const std::vector<TestTable>& tables) : tables_(tables) {}
@@ -91,7 +94,8 @@ class TestRows final : public RowSource {
   const std::vector<TestTable>& tables_;
 };
 
-// The tables as one node of several holds them, with their initial values.
+// The part of the tables that node `self` holds in a job of `nodes` nodes, with their initial
+// values.
 inline std::unique_ptr<TableSet> initial_tables(const std::vector<TestTable>& tables, uint32_t self,
                                                 uint32_t nodes) {
   TableSetup setup;
@@ -99,7 +103,7 @@ inline std::unique_ptr<TableSet> initial_tables(const std::vector<TestTable>& ta
   return std::make_unique<TableSet>(std::move(setup), Place{NodeId{self}, nodes, 1});
 }
 
-// The same with the given rows.
+// The same, but with the values of TestTable::rows.
 inline std::unique_ptr<TableSet> test_tables(const std::vector<TestTable>& tables, uint32_t self,
                                              uint32_t nodes) {
   auto set = initial_tables(tables, self, nodes);
@@ -115,6 +119,7 @@ void for_each_owned_row(const TableSet& tables, uint32_t table, const Visit& vis
   }
 }
 
+// What a saved model records about the tables besides their values: their shapes and row names.
 inline JobData test_data(const std::vector<TestTable>& tables) {
   JobData data;
   for (uint32_t t = 0; t < tables.size(); ++t) {
@@ -127,8 +132,10 @@ inline JobData test_data(const std::vector<TestTable>& tables) {
   return data;
 }
 
-// Performs the steps of saving a model as the workers of a job would, but one node after the other.
-// Each step returns a vector, and `sums` is the sum of these vectors over all nodes.
+// Performs the steps of ModelSaver's protocol for saving a model, as the workers of a job would,
+// but one node after the other. In each step every node returns a vector, and the next step gets
+// the sum of these vectors over all nodes, as from an all-reduce. `sums` receives the last such
+// sum.
 inline void take_steps(const std::vector<std::unique_ptr<ModelSaver>>& nodes,
                        std::vector<double>& sums) {
   for (uint32_t s = 0; s < ModelSaver::kSteps; ++s) {
@@ -141,8 +148,8 @@ inline void take_steps(const std::vector<std::unique_ptr<ModelSaver>>& nodes,
   }
 }
 
-// `known` is the content of the model's known.txt, which holds what predictions need to know of the
-// training data.
+// Saves the tables in `folder`, with the metadata in `about`. `known` is the content of the model's
+// known.txt, which holds what predictions need to know of the training data.
 inline void save_model(const std::string& folder, const Manifest& about,
                        const std::vector<TestTable>& tables, uint32_t nodes = 1,
                        const std::string& known = {}) {

@@ -1,6 +1,7 @@
-// Saves a model that is distributed over several nodes, without gathering it on one of them. Every
-// node writes the rows that it owns to files called shards, and node 0 adds the manifest, which
-// lists the model's files (manifest.h). ModelReader puts the shards together again.
+// Saves a model that is distributed over several nodes, without gathering it on one of them. The
+// model consists of tables (matrices), and each of their rows is owned by one node. Every node
+// writes the rows that it owns to files called shards, and node 0 adds the manifest, which lists
+// the model's files (manifest.h). ModelReader puts the shards together again.
 #pragma once
 
 #include <cstdint>
@@ -24,21 +25,24 @@ namespace hemiola {
 // the caller sums the results of step() over all nodes, which also acts as a barrier:
 //
 //   0. Each node writes its shards under temporary names.
-//   1. Node 0 writes the manifest under a temporary name, and removes the old model if their file
-//      names collide.
-//   2. Each node renames its shards. finish() then *publishes* (renames) the manifest.
+//   1. Node 0 writes the manifest under a temporary name, and removes the folder's old model if
+//      its file names collide with those of the new one.
+//   2. Each node renames its shards. finish() then *publishes* the manifest, that is, gives it its
+//      final name.
 //
-// An old model thus stays until the new one is on all disks. Repeating the steps replaces the
-// model.
+// An old model thus stays until every node has written its part of the new one. Repeating the steps
+// replaces the model.
 //
 // REQUIRES: no worker trains from the first step until finish().
 class ModelSaver {
  public:
   static constexpr uint32_t kSteps = 3;
 
-  // `about` is the manifest without its tables. `data` describes the tables, including the names of
-  // their rows. `known` is called on node 0 only. It writes, piece by piece, a text about the
-  // training data that is saved with the model (ModelReader::known()).
+  // `about` is the manifest, except for its list of tables. `data` describes the tables, including
+  // the names of their rows (such as words or user ids), and `tables` holds this node's rows.
+  // `known` is called on node 0 only. It writes, piece by piece, a text that is saved with the
+  // model and says what the training data contained, such as the triples of a knowledge graph
+  // (ModelReader::known()).
   using KnownText = std::function<void(const std::function<void(std::string_view)>& write)>;
   ModelSaver(std::string folder, Manifest about, JobData data, const TableSet& tables,
              KnownText known = {}, const FileStore& store = disk());
@@ -49,8 +53,9 @@ class ModelSaver {
   // On node 0: returns the set_epoch() value of the model in the folder, or 0 if there is none.
   uint32_t epoch_there() const;
 
-  // Sets the content that step 0 will write next, which comes from tables_at_rest() (shard.h).
-  // Without this call it writes the rows that the node owns at that time.
+  // Sets the content that step 0 will write next, one entry for each table. It comes from
+  // tables_at_rest() (shard.h), which waits until no rows are in transit between nodes. Without
+  // this call step 0 writes the rows that the node owns at that time.
   void set_shards(std::vector<ShardContent> shards) { contents_ = std::move(shards); }
 
   // Call this on node 0 before any node takes the first step. A node that was removed from the job
@@ -61,7 +66,8 @@ class ModelSaver {
   // How many numbers step() returns.
   size_t length() const;
 
-  // `sums` holds the summed results of the previous step, through which nodes learn of a failure.
+  // Performs step `number`. `sums` holds the summed results of the previous step, through which
+  // nodes learn of a failure.
   std::vector<double> step(uint32_t number, std::span<const double> sums);
 
   // Call this after the last step. Node 0 then publishes the files of row names and the manifest.
@@ -74,7 +80,7 @@ class ModelSaver {
 
  private:
   bool is_leader() const { return tables_.place().self.value == 0; }
-  // Where the rows, size and checksum of a shard are among the numbers that step() returns.
+  // Where the row count, size and checksum of a shard are among the numbers that step() returns.
   size_t result_index(size_t table, uint32_t node) const;
   void write_shards(std::span<double> out);
   void take_shards(std::span<const double> sums);  // enters all nodes' shards in the manifest
@@ -82,7 +88,7 @@ class ModelSaver {
   void remove_old_model();
   void write_texts();  // the row names, and the text from `known`
   void write_known();
-  void draft_manifest();
+  void draft_manifest();  // writes the manifest under a temporary name
 
   const std::string folder_;
   Manifest manifest_;
@@ -93,9 +99,10 @@ class ModelSaver {
   uint32_t epoch_ = 0;
   std::vector<ShardContent> contents_;  // by table; see set_shards()
   std::vector<std::string> old_;        // files that no model needs once the new one is published
-  std::vector<std::unique_ptr<SafetensorsWriter>> shards_;  // by table, until committed
-  Drafts drafts_;  // on node 0: the remaining files, with the manifest last
-  std::string failure_;
+  std::vector<std::unique_ptr<SafetensorsWriter>> shards_;  // by table, until they are renamed
+  // On node 0: the other files that still have temporary names, with the manifest last.
+  Drafts drafts_;
+  std::string failure_;  // why saving has failed on this node; empty if it has not
   ErrorCode failure_code_ = ErrorCode::invalid_input;
   std::optional<std::string> fenced_;  // the folder's manifest when fence() was called
   uint64_t bytes_ = 0;

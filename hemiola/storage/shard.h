@@ -1,8 +1,8 @@
-// Shards are the files that one node contributes to a model or a checkpoint. They hold either its
-// partitions (groups of rows) of a distributed table, or its workers' replicas (complete copies) of
-// the model. ShardContent describes the tensors of a file and streams their bytes directly from the
-// tables or replicas, so it keeps nothing for each row. ShardFile writes such a stream in the
-// background.
+// Shards are the files that one node contributes to a saved model or a checkpoint. They hold either
+// its partitions (groups of rows) of a distributed table (a matrix of parameters that is divided
+// among the nodes), or its workers' replicas (complete copies) of the model. ShardContent describes
+// the tensors of a file and streams their bytes directly from the tables or replicas, so it keeps
+// nothing for each row. ShardFile writes such a stream in the background.
 #pragma once
 
 #include <cstdint>
@@ -34,23 +34,25 @@ double hash_of_values(float* replica, const ReplicaLayout& layout);
 class ShardContent {
  public:
   // The rows of these partitions of a table, one partition after the other, so that a node which
-  // loads a partition reads one range of each tensor:
+  // loads a partition reads one range of each tensor. The keys of a *dense* table are 0 to n - 1,
+  // and those of a *sparse* table are any 64-bit numbers. `state` is the optimiser's state.
   //
   //   keys             u32 [rows], or u64 for a sparse table
   //   values           f32 [rows, columns]
   //   state            f32 [rows, state columns], if there are any
-  //   partition_rows   u32 [1024]  only for a sparse table: the rows of each partition in this file
+  //   partition_rows   u32 [1024]  only if sparse: this file's number of rows of each partition
   ShardContent(const TableSpec& spec, std::vector<PartitionView> partitions);
   // The partitions that this node owns.
   ShardContent(const TableSet& tables, TableId table)
       : ShardContent(tables.model_spec(table), tables.owned_partitions(table)) {}
 
-  // The replicas of this node's workers, and the averaging scheme's state, whose fields `keep`
-  // visits. W stands for a worker's number, and TABLE for a table's name:
+  // The replicas of this node's workers, and the state of the *scheme*, which is the method by
+  // which replicas are averaged. `keep` must pass each field of that state to its argument. W
+  // stands for a worker's number, and TABLE for a table's name:
   //
   //   worker.W.TABLE    f32 [rows, row length]  the optimiser's state is at the end of a row
   //   mean.TABLE        f32 [rows, columns]     on node 0: the mean of all replicas
-  //   average.NAME      f32 [length]            residuals, momentum
+  //   average.NAME      f32 [length]            a field of the scheme, such as its momentum
   //
   // Scalar fields of the scheme are stored in the file's metadata as "average.NAME".
   //
@@ -63,7 +65,7 @@ class ShardContent {
   ShardContent(const ReplicaSet& replicas, const std::function<void(StateFields&)>& keep,
                bool alike);
 
-  // Takes a copy of everything, so that workers may train before feed().
+  // Copies all data, so that workers may continue training before feed() is called.
   void detach();
 
   const std::vector<TensorInfo>& tensors() const { return tensors_; }
@@ -97,15 +99,17 @@ class ShardContent {
       partitions_;  // null for replicas or if detached
 };
 
-// Returns the content of this node's shard of each table, or an empty list in all workers but the
-// node's first. Under the scheme `rotate` partitions move between nodes, so it waits until none is
-// in transit, and returns nullopt if that never happens. All workers of the job call it, and `sum`
-// adds over them.
+// tables_at_rest() returns the content of this node's shard of each table, or an empty list in all
+// workers but the node's first. Under the scheme `rotate`, partitions move to the node that needs
+// them next, so the function waits until none is in transit, and returns nullopt if that has not
+// happened after about a minute. All workers of the job call it. `port` is the calling worker's
+// interface to its node, and `sum` adds up a vector over all workers.
 using WorkerSum = std::function<std::vector<double>(std::vector<double>)>;
 std::optional<std::vector<ShardContent>> tables_at_rest(const TableSet& tables, WorkerPort& port,
                                                         const WorkerSum& sum);
 
-// Writes `content` to `path` in the background.
+// Writes `content` to `path` on a background thread (Background). `store` is the interface to the
+// file system.
 class ShardFile {
  public:
   ShardFile(std::string path, const FileStore& store) : path_(std::move(path)), store_(store) {}
@@ -115,8 +119,8 @@ class ShardFile {
   static void send(const std::shared_ptr<ShardFile>& file, const ShardContent& content,
                    Background& background);
 
-  // Post this to the background after send(): syncs the file and renames it to `path`. Throws
-  // Error with the first failure.
+  // Run this on the background thread after send(). It syncs the file and renames it to `path`.
+  // Throws Error with the first failure.
   StoredFile finish();
 
  private:
@@ -126,7 +130,7 @@ class ShardFile {
   const std::string path_;
   const FileStore& store_;
   std::unique_ptr<SafetensorsWriter> writer_;
-  std::optional<Error> failure_;  // keeps the code, which tells a full disk from other failures
+  std::optional<Error> failure_;  // its error code tells a full disk from other failures
 };
 
 }  // namespace hemiola

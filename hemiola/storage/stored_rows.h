@@ -1,9 +1,10 @@
 // Reads the rows of a saved parameter table, whichever shard (the file of one node) they are in, in
 // bounded memory.
 //
-// The files are memory-mapped, and their pages are given back after every few megabytes. A dense
-// table, whose keys are 0 to n - 1, is read by key (key_runs.h). A sparse table, whose keys are any
-// 64-bit ids, is read by partition (a fixed group of keys). shard.h describes the files.
+// The files are memory-mapped, and their pages are returned to the operating system after every few
+// megabytes that are read. A *key* is the id of a row. A dense table, whose keys are 0 to n - 1, is
+// read by key (key_runs.h). A sparse table, whose keys are any 64-bit ids, is read by partition (a
+// fixed group of keys). shard.h describes the files.
 #pragma once
 
 #include <cstdint>
@@ -24,21 +25,22 @@ namespace hemiola {
 // it as `row` has room for. Not thread-safe.
 class StoredRows {
  public:
-  // REQUIRES: the files are verified. Throws Error if they contradict `table`, their description in
-  // the saved model.
+  // REQUIRES: the checksums of the files in `folder` have been verified. Throws Error if they
+  // contradict `table`, their description in the saved model.
   StoredRows(const std::string& folder, const StoredTable& table);
 
   // REQUIRES: the table is dense.
   void copy(uint32_t key, std::span<float> row) const;
 
-  // These copy one row after the other to `row`, and call `visit` for each. For a sparse table they
-  // throw Error if an id occurs twice or is in the wrong partition.
+  // These copy one row after the other to `row`, and call `visit` with the key of each. For a
+  // sparse table they throw Error if an id occurs twice or is in the wrong partition.
   using Visit = std::function<void(Key)>;
   void each(std::span<float> row, const Visit& visit) const;
   // REQUIRES: the table is sparse.
   void each_in_partition(uint32_t partition, std::span<float> row, const Visit& visit) const;
 
  private:
+  // A shard, and the index of a row within it.
   using Position = KeyRuns::Position;
   struct OpenShard {
     std::string path;
@@ -49,17 +51,19 @@ class StoredRows {
   };
 
   OpenShard open(const std::string& path, const Shard& shard) const;
-  bool find_runs();  // fills runs_; false if the keys do not form runs
-  void index_each_key();
+  bool find_runs();       // fills runs_; false if the keys do not form runs
+  void index_each_key();  // fills positions_
   Key key_at(Position position) const;
   void copy_from(Position position, std::span<float> row) const;
-  void count_read(size_t bytes) const;  // gives the pages back when enough has been read
+  void count_read(size_t bytes) const;  // releases the pages when enough has been read
 
   StoredTable table_;
   std::vector<OpenShard> shards_;
-  KeyRuns runs_;  // finds a key's position from runs of evenly spaced keys
-  // By key, and only if the keys do not form evenly spaced runs. Small tables and the files of
-  // earlier versions, whose rows moved between nodes, may need it.
+  // For a dense table: finds the position of a key without an entry for each key. It relies on the
+  // shards listing their keys in *runs*, which are evenly spaced sequences such as 5, 1029, 2053.
+  KeyRuns runs_;
+  // The position of each key, which is only stored if the keys do not form runs. That can happen in
+  // small tables, and in files from earlier versions of Hemiola, in which rows moved between nodes.
   std::vector<Position> positions_;
   mutable size_t bytes_since_release_ = 0;
 };

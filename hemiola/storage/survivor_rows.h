@@ -1,8 +1,9 @@
 // Emergency checkpoints. If nodes have failed while the membership store (the service that records
-// which nodes are in the job) is unreachable, the survivors cannot agree on a new membership and
-// must stop. To keep their progress, each survivor writes its copies of partitions (groups of
-// parameter rows) to a file, and the first survivor merges the files into an ordinary checkpoint of
-// the tables (parameter matrices). Both steps stream the rows, so they need little memory.
+// which nodes are in the job) is unreachable, the survivors cannot agree on a new set of nodes and
+// must stop. To keep their progress, each survivor writes the partitions (groups of parameter rows)
+// that it holds, as their owner or as a backup, to a file, and the first survivor merges the files
+// into an ordinary checkpoint of the tables (parameter matrices). Both steps stream the rows, so
+// they need little memory.
 #pragma once
 
 #include <atomic>
@@ -17,11 +18,12 @@ namespace hemiola {
 
 // The copies that one survivor has of the partitions of one table.
 struct SurvivorTable {
-  uint32_t partitions = 1;  // of the whole table
+  uint32_t partitions = 1;  // how many the whole table has
   std::vector<TableSet::PartitionCopy> copies;
 
   uint64_t bytes() const;
-  // Copies the rows, so that they no longer depend on the node's tables.
+  // `copies` initially points into the node's tables. This copies the rows, so that they no longer
+  // depend on those tables.
   void detach();
 };
 
@@ -31,8 +33,9 @@ void write_survivor_rows(const std::string& path, std::span<const SurvivorTable>
 
 // Merges the newest copy of each partition in these files into the next checkpoint in `folder`, and
 // returns its path. `manifest` describes the checkpoint; this function fills in its list of files
-// and its sequence number. Throws Error if a partition is missing from all files, or if the folder
-// already has a checkpoint of a later pass over the data.
+// and its sequence number. `data` describes the training data, so that a resumed run can detect
+// whether they have changed. Throws Error if a partition is missing from all files, or if the
+// folder already has a checkpoint from a later point in training.
 std::string merge_survivor_rows(const std::string& folder, const std::vector<std::string>& files,
                                 Manifest manifest, const JobData& data);
 

@@ -1,6 +1,11 @@
 // The requests that a worker's Client (client.h) posts to the TableStateMachine, which runs the
 // parameter server's protocol in the node's event loop. A worker's *clock* counts its steps.
 //
+// A *table* is a matrix of parameters whose rows are addressed by keys. Each row is stored by one
+// node, its *owner*, and other nodes may cache it. A *pull* reads rows and a *push* updates them. A
+// *partition* is a group of rows. In a *rotated* table, whole partitions move to the node that
+// needs them.
+//
 // The state machine empties the lists of changes in a call when it has dealt with them. If the set
 // of nodes changes first, the Client leaves what remains in the TableSet, the node's lasting state
 // of all tables, so no update is lost.
@@ -39,8 +44,9 @@ struct TableCall : Call {
 
 class DistinctKeys;
 
-// A pull may subscribe to the rows that it fetches, for which their owner has to store them. A
-// look-up takes only temporary copies, and so never creates a row of a sparse table.
+// A pull may subscribe to later changes of the rows that it fetches, for which their owner has to
+// store them. A look-up takes only temporary copies, and so never creates a row of a sparse table,
+// which is a table that stores only the rows that have been used.
 enum class ReadKind : uint8_t { pull, lookup };
 
 // Asks for rows that the worker cannot use yet. Done when it can.
@@ -48,19 +54,22 @@ struct FetchCall : TableCall {
   FetchCall() : TableCall(Operation::fetch) {}
 
   TableId table;
-  Clock needed;  // the rows must contain all updates of earlier clocks
-  Access access = Access::read;
+  Clock needed;                  // the rows must contain all updates of earlier clocks
+  Access access = Access::read;  // whether the worker will also change the rows
   ReadKind kind = ReadKind::pull;
-  std::vector<Key> keys;        // rows to cache, or partitions that must move to this node
-  std::vector<Key> leased_out;  // own rows that another node has leased, and must give back
+  std::vector<Key> keys;  // rows to cache, or partitions that must move to this node
+  // Rows of this node that another node has *leased*, which means that it may change them without
+  // reporting each update. That node must give them back.
+  std::vector<Key> leased_out;
   // Fetches from other tables, which are not posted themselves. They are handled in the same event,
-  // so that their messages share frames, and this call is done when all are.
+  // so that their requests to one node share a network message, and this call is done when all are.
   std::vector<FetchCall*> companions;
-  // The program's own list, in which keys may repeat, if it is known. It serves only to measure
-  // which rows the workers wait for.
+  // The list of keys as the training code passed it, in which keys may repeat, or null. It serves
+  // only to measure which rows the workers wait for.
   const DistinctKeys* requested = nullptr;
 
-  // Out, for each of `keys`: the row, and its slot in the cache, which is pinned for the worker.
+  // Out, for each of `keys`: the row, and its slot (index) in the cache. The slot is *pinned*, that
+  // is, protected from eviction while the worker points to it.
   std::vector<float*> rows;
   std::vector<uint32_t> slots;
   size_t fetched = 0;  // if partitions move between nodes: how many were not here
@@ -74,7 +83,7 @@ struct RemoteUpdates {
   OptimizerStep step;  // the learning rate
 };
 
-// What a push has for one table.
+// The part of a push that concerns one table.
 struct TablePush {
   bool empty() const { return remote.keys.empty() && owned.empty(); }
 
@@ -83,14 +92,16 @@ struct TablePush {
   std::vector<OwnedRow> owned;  // rows of this node that the worker has changed itself
 };
 
-// Done when the updates are in the cached copies and on their way, unless too many are in flight.
+// Done when the updates have been applied to this node's cached copies and are on their way to the
+// owners. It waits longer if too many updates are in flight.
 struct PushCall : TableCall {
   PushCall() : TableCall(Operation::push) {}
 
   std::vector<TablePush> parts;  // at least one; some may be empty
 };
 
-// Announces rows that the worker will use soon (cache/intents.h). It is done at once.
+// Announces rows that the worker will use soon. Each Intent lists keys and a range of clocks
+// (cache/intents.h). It is done at once.
 struct IntendCall : TableCall {
   IntendCall() : TableCall(Operation::intend) {}
 
@@ -98,7 +109,8 @@ struct IntendCall : TableCall {
 };
 
 // Releases the rotated partition that the worker got from its last such call, and reserves others
-// (rotation/reservations.h). Done when one is granted, or at once if none is wanted.
+// (rotation/reservations.h). Done when one of the `wanted` partitions is granted, that is, is free
+// for this worker to train on, or at once if none is wanted.
 struct ReserveCall : TableCall {
   ReserveCall() : TableCall(Operation::reserve) {}
 
@@ -107,41 +119,40 @@ struct ReserveCall : TableCall {
   std::optional<Key> granted;  // out
 };
 
-// Removes expired rows (owner/row_expiry.h) from some of this node's partitions, so few that the
-// event loop is not held up for long. It is done at once.
+// Removes rows that have not been updated for too many steps (owner/row_expiry.h). One call checks
+// so few of this node's partitions that the event loop is not held up for long. It is done at once.
 struct ExpireCall : TableCall {
   ExpireCall() : TableCall(Operation::expire) {}
 
   TableId table;
-  uint64_t step = 0;            // of the job
+  uint64_t step = 0;            // the job's current count of steps
   uint32_t next_partition = 0;  // in and out: the first one that has not been checked
 };
 
-// What a worker has done with the pointers to one table's rows, which it now gives up. A pinned
-// slot is a cache entry that is protected from eviction while a worker points to it.
+// What a worker has done with the pointers to one table's rows, which it now gives up.
 struct RowUses {
   std::vector<OwnedRow> owned;    // rows of this node that it may have changed
   std::vector<uint32_t> written;  // pinned slots of the cache that it may have changed
   std::vector<uint32_t> read;     // other pinned slots
-  uint64_t sent_rows = 0;         // out
-  uint64_t sent_bytes = 0;        // out
+  uint64_t sent_rows = 0;         // out: how many rows' changes were sent to their owners
+  uint64_t sent_bytes = 0;        // out: their size
 };
 
-// Passes on the worker's changes, and then does one of these things:
+// Hands the worker's changes to the state machine, which then acts according to `operation`:
 //
-// tick:    The worker is at `clock` from now on. Done when the slowest worker is near enough.
+// tick:    The worker is at `clock` from now on. Done when the staleness bound lets it go on.
 // barrier: Done when all workers have called it. `clock` is then the one at which all continue.
 // secure:  Sets `safe_point` to a number that stands for the changes so far, by which the worker
-//          can later tell that they are backed up. With `wait`, done only when they are.
+//          can later tell that they are on a second node. With `wait`, done only when they are.
 // release: Nothing more. Done at once.
 struct FlushCall : TableCall {
   FlushCall() : TableCall(Operation::tick) {}
 
-  std::vector<RowUses> uses;  // by table
-  std::vector<Intent> intents;
+  std::vector<RowUses> uses;    // by table
+  std::vector<Intent> intents;  // as in IntendCall
   bool wait = false;
   uint64_t safe_point = 0;
-  uint32_t barriers_before = 0;  // used by the state machine
+  uint32_t barriers_before = 0;  // the state machine's count of barriers when the call arrived
 };
 
 }  // namespace hemiola::table

@@ -1,10 +1,10 @@
-// A worker's access to the distributed tables of a parameter server.
+// A worker's access to the tables (matrices of parameters) of a parameter server.
 //
 // The rows of a table are spread over the nodes, and a worker should not wait for the network at
 // every access. A Client therefore works on the node's memory, which holds the rows that the node
-// owns and cached copies of others. It calls the node's TableStateMachine only for rows that are
-// missing or too stale (options/staleness.h), and to pass on its updates. A *key* is the id of a
-// row, and tick() ends a training step.
+// owns and cached copies of others. It calls the node's TableStateMachine, which communicates with
+// the other nodes, only for rows that are missing or too stale (options/staleness.h), and to pass
+// on its updates. A *key* is the id of a row, and tick() ends a training step.
 //
 //   client.prefetch(table, keys);       // optional
 //   client.pull(table, keys, values);   // or rows(), to work in place
@@ -43,8 +43,8 @@ class Client final : public SampledRows {
  public:
   // `tables` is this node's memory of all tables, and `port` the worker's interface to its node.
   Client(TableSet& tables, WorkerPort& port);
-  // Waits for calls in flight. If the generation has ended, it leaves the updates that the state
-  // machine has not seen in the TableSet.
+  // Waits for calls in flight. If the generation has ended, it stores the updates that it has not
+  // yet passed to the state machine in the TableSet.
   ~Client() override;
   Client(const Client&) = delete;
   Client& operator=(const Client&) = delete;
@@ -53,20 +53,24 @@ class Client final : public SampledRows {
   Clock clock() const { return clock_; }
   TableSet& tables() { return tables_; }
 
-  // Copies the rows, one after the other, to `out`. It may have room for whole rows, or only for
-  // their first columns. Keys may repeat, but distinct keys are cheaper.
+  // Copies the rows, one after the other, to `out`, which may have room for whole rows or only for
+  // their first columns. Keys may repeat, but distinct keys are cheaper. With ReadKind::lookup, the
+  // read never creates a row, and never asks the owner to send later changes.
   void pull(TableId table, std::span<const Key> keys, std::span<float> out,
             table::ReadKind kind = table::ReadKind::pull);
-  // The same with a place for each row. REQUIRES: the rows have at least `out.columns` floats.
+  // The same with a separate destination address for each row. REQUIRES: the rows have at least
+  // `out.columns` floats.
   void pull_to(TableId table, std::span<const Key> keys, table::RowTargets out);
   // Applies the table's optimizer to the rows. `updates` has a whole row for each key if the table
   // simply adds its updates (it has no optimizer), and otherwise a gradient of the row's values.
-  // Keys may repeat. This worker sees the result at once, and others when it has ticked, or
-  // earlier. If the call throws, it has changed nothing.
+  // Keys may repeat, and `step` has the optimizer's current learning rate. This worker sees the
+  // result at once, and others see it when this worker has called tick(), or earlier. If the call
+  // throws, it has changed nothing.
   void push(TableId table, std::span<const Key> keys, std::span<const float> updates,
             OptimizerStep step = {});
 
-  // The same for several tables at once, whose messages to a node then share a frame.
+  // The same for several tables at once, whose requests to a node then travel in one network
+  // message.
   // REQUIRES: no table occurs twice.
   struct Read {
     TableId table;
@@ -88,8 +92,9 @@ class Client final : public SampledRows {
 
   // Pointers to the rows themselves, which are valid until the next tick(), barrier() or secure().
   // With Access::write, whatever is added to a row counts as pushed; the table must have no
-  // optimizer. A table with GrowthLimits gives no pointers. Lock a row with a LatchGuard on
-  // latches() while you change it.
+  // optimizer. A table with GrowthLimits, which limit when rows are created and how long unused
+  // ones are kept, gives no pointers. While you change a row, lock it with a LatchGuard on
+  // latches(), the table's row locks.
   void rows(TableId table, std::span<const Key> keys, Access how, std::span<float*> out);
   float* row(TableId table, Key key, Access how = Access::write);
   // Ends the validity of these pointers without a tick, so that the cached rows can be evicted.
@@ -113,24 +118,28 @@ class Client final : public SampledRows {
     intend(table, keys, clock_, clock_ + 1);
   }
 
-  // Takes turns with other workers at the partitions of a rotated table (rotation/reservations.h).
-  // Releases the partition that the last call has returned, waits until one of `wanted` is this
-  // worker's, and returns it.
+  // For a *rotated* table, whose partitions (groups of rows) move as a whole to the node that needs
+  // them, and at which workers take turns (rotation/reservations.h). Releases the partition that
+  // the last call has returned, waits until it is this worker's turn at one of the partitions in
+  // `wanted`, and returns that one.
   // REQUIRES: `wanted` is not empty, and a partition stays in it, in all later calls, until it has
   // been returned. Between these calls the worker does not wait for other workers.
   Key reserve_next(TableId table, std::span<const Key> wanted);
   // Releases the partition that reserve_next() has returned, if any, without taking another.
   void release_reservation(TableId table);
 
-  // Whether the row would be reached without waiting.
+  // Whether the row can be accessed without waiting for another node.
   bool here(TableId table, Key key) const;
   void here(TableId table, std::span<const Key> keys, std::span<uint8_t> out) const override;
+  // Whether every row of the table is on this node and stays there.
   bool all_here(TableId table) const override;
 
-  // Reseeds the samplers for a pass over the data; see table/sampling/sampler_set.h.
+  // Reseeds the samplers, which draw random keys, for the pass over the data with this number; see
+  // table/sampling/sampler_set.h.
   void begin_pass(uint32_t pass) { samplers_.begin_pass(pass); }
-  // Announces that this worker will draw n random keys, such as negative samples, from a sampler
-  // (TableSet::sampling) while its clock is in [first, last). sample() returns the keys. See
+  // Announces that this worker will draw n random keys, such as negative samples, from the
+  // distribution with the index `sampler` in TableSet::sampling, while its clock is in [first,
+  // last). The result is a handle, with which sample() returns the keys. See
   // table/options/sampling.h.
   struct Samples {
     uint32_t ticket = 0;
@@ -144,26 +153,29 @@ class Client final : public SampledRows {
   void barrier();
 
   // Returns an increasing number that stands for all changes of this worker so far. Once
-  // safe_point() has reached it, the changes are in the backups and survive the failure of a node.
-  // With `wait` it returns only then, and after a round trip to the node that has this node's
-  // backups. Without backups it returns 0. The updates of a strict (bitwise reproducible) table
-  // take effect only when their clock ends, so it ticks first if there are any.
+  // safe_point() has reached it, the changes are in the backups (duplicates of the rows on other
+  // nodes) and survive the failure of a node. With `wait` it returns only then, and after a round
+  // trip to the node that has this node's backups. Without backups it returns 0. The updates of a
+  // strict (bitwise reproducible) table take effect only when their clock ends, so it ticks first
+  // if there are any.
   uint64_t secure(bool wait);
   uint64_t safe_point() const { return tables_.safe_point.load(std::memory_order_acquire); }
 
-  // Removes the rows of this node that have expired by this step of the job (owner/row_expiry.h).
-  // REQUIRES: the table has GrowthLimits::expire_after. All workers have passed a barrier, and none
-  // uses the table before the next one, which also makes the cached copies of these rows too old.
+  // Removes the rows of this node that, at this step of the job, have not been updated for
+  // GrowthLimits::expire_after steps (owner/row_expiry.h).
+  // REQUIRES: the table has such a limit. All workers have passed a barrier, and none uses the
+  // table before the next barrier, after which the cached copies of the removed rows are too stale
+  // to be read.
   void expire(TableId table, uint64_t step);
 
-  // By table.
+  // Counters of this worker's accesses, by table.
   const std::vector<TableStats>& stats() const { return stats_; }
 
  private:
   std::optional<Key> change_reservation(TableId table, std::span<const Key> wanted);
   table::TableAccess& access(TableId table, std::span<const Key> keys) const;
   table::ReadTime read_time(TableId table) const;
-  // Waits for `fetches_`, and for those that follow them.
+  // Waits for the requests for rows in `fetches_`, and for any further ones that they lead to.
   void finish_pulls();
   table::FlushCall& prepare_flush(table::TableCall::Operation operation);
 
@@ -174,8 +186,8 @@ class Client final : public SampledRows {
   std::vector<TableStats> stats_;
   std::unique_ptr<table::CallPoster> calls_;
   std::vector<std::unique_ptr<table::TableAccess>> access_;  // by table
-  std::vector<table::Intent> intents_;                       // to be sent with the next call
-  std::vector<table::FetchCall*> fetches_;                   // that the current pull waits for
+  std::vector<table::Intent> intents_;      // hints of intend(), to be sent with the next call
+  std::vector<table::FetchCall*> fetches_;  // that the current pull waits for
   SamplerSet samplers_;
 };
 

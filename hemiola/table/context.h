@@ -1,5 +1,7 @@
-// A node's TableStateMachine (state_machine.h) runs the protocol of the distributed tables of
-// parameters. This is the state that its components share while it handles an event.
+// A node's TableStateMachine (state_machine.h) runs the protocol by which nodes read and update the
+// tables, which are matrices of parameters whose rows are distributed over the nodes. Context is
+// the state that the components of that state machine share while it handles an event, such as a
+// message, a timer or a worker's request.
 #pragma once
 
 #include <optional>
@@ -16,18 +18,21 @@ struct Context {
       : tables(table_set), place(table_set.place()), frames(place) {}
 
   // Requests a timer event at this time or earlier. The request is forgotten after the next event,
-  // so a component repeats it whenever it is polled.
+  // so a component repeats it whenever the state machine polls it for pending work.
   void wake_at(Instant when) { wake = std::min(wake.value_or(when), when); }
 
-  TableSet& tables;
-  // This node's rank, and the numbers of nodes and workers.
+  TableSet& tables;  // this node's part of the tables
+  // This node's rank (its position among the current nodes), and the numbers of nodes and workers.
   const Place place;
-  // The messages to and from other nodes.
+  // Sends and receives the messages (frames) that are exchanged with other nodes.
   Frames frames;
-  std::vector<uint64_t> identities;  // unique process ids of members and leaving nodes, by rank
+  // By rank, for the current nodes and for those that are leaving the job: a number that
+  // distinguishes the process from all others that the job has had.
+  std::vector<uint64_t> identities;
 
   Instant now;
-  // Collects the effects of the current event, such as messages to send and completed calls.
+  // Collects the effects of the current event, such as messages to send and workers' requests that
+  // are now complete.
   Outbox* out = nullptr;
   // The earliest time that was passed to wake_at().
   std::optional<Instant> wake;

@@ -1,10 +1,12 @@
 // Packs the messages of the distributed parameter tables into frames, and delivers them reliably
 // and in order.
 //
-// One event often produces several messages for a node, such as updates to two tables, a request
-// for rows, and a report of how many steps this node's workers have completed. They become sections
-// of one frame, which is sent when the event has been handled. Frames travel in a stream
-// (core/streams.h), so no other part deals with broken connections. A node may also send to itself.
+// One event of a node's event loop often produces several messages for
+// the same node, such as updates to two tables, a request for rows, and a report of how many steps
+// this node's workers have completed. They become sections of one *frame*, a single network message
+// that is sent when the event has been handled. Frames are numbered, acknowledged and resent if
+// necessary (core/streams.h), so the rest of the tables' code need not deal with broken
+// connections. A node may also send to itself.
 #pragma once
 
 #include <deque>
@@ -24,7 +26,7 @@ inline constexpr size_t kSectionBytes = size_t{1} << 20;
 
 struct ReceivedSection {
   NodeId from;
-  Section kind{};
+  Section kind{};  // the type of the message
   TableId table;
   Bytes body;
 };
@@ -37,14 +39,16 @@ class Frames {
   // `out` is the list of messages that the event loop sends after the current event. Frames go into
   // it from now until flush().
   void begin_event(Outbox& out) { out_ = &out; }
-  // Starts a section, that is, one message. Write its body, a multiple of 4 bytes, before the next
-  // call for that node.
+  // Starts a section, that is, one message. Write its body, a multiple of 4 bytes, to the returned
+  // Writer before the next open() for that node.
   Writer& open(NodeId to, Section kind, TableId table = {}, size_t expected_bytes = 0);
-  // A frame to this node will be sent anyway, so another section costs no message.
+  // Whether a frame to `to` has been started, so that another section costs no network message.
   bool is_open(NodeId to) const { return drafts_[to.value].writer.has_value(); }
+  // Sends all frames that have been started.
   void flush();
 
-  // Appends the sections of a frame to received(). Returns false if the frame is malformed.
+  // Appends the sections of the frame in `envelope` to received(). Returns false if the frame is
+  // malformed.
   bool receive(const Envelope& envelope);
   // Does the same for what this node has sent to itself. Returns whether received() has anything.
   bool receive_own();

@@ -1,15 +1,21 @@
-// The messages of the distributed tables. Several messages travel together in a frame (frames.h).
-// Each is a *section* of it, and is handled exactly once, in the order in which it was sent to that
-// node.
+// The messages of the parameter server. Its *tables* are matrices of parameters whose rows are
+// distributed over the nodes and identified by integer *keys*. Several messages travel together in
+// one network message, a *frame* (frames.h). Each is a *section* of it, and is handled exactly
+// once, in the order in which it was sent to that node.
 //
-// A "list" is a count followed by the elements. "Keys" and "records" fill the rest of the section.
-// A record is a key followed by a row or an update (store/row_format.h).
+// The comment on each kind of section below begins with its contents. A "list" is a count followed
+// by the elements. "Keys" and "records" fill the rest of the section. A record is a key followed by
+// a row or an update (store/row_format.h).
 //
 // A worker's *clock* counts its steps, and a copy of a row is *complete* through a clock if it has
 // all updates of earlier clocks. A *pull* asks for rows and a *push* updates them. A push is *safe*
-// once the backups contain it. A *partition* is a group of rows with one owner, the node that
-// stores them. A *generation* is the time between two changes of the membership (the set of nodes).
-// CopyMode below defines subscriptions and leases.
+// once the *backups*, the duplicates that other nodes keep in case of a failure, contain it. A
+// *partition* is a group of rows with one *owner*, the node that stores them, and its *version*
+// increases as it changes. A *snapshot* has either all rows of a partition or those that have
+// changed since an earlier version. A *generation* is the time between two changes of the
+// membership (the set of nodes). A *subscription* is a cached copy of a row to which the owner
+// sends new values (*refreshes*). A *lease* is the only subscription of a row, whose holder may
+// delay sending its changes until the owner *recalls* the lease.
 #pragma once
 
 #include <cstdint>
@@ -39,38 +45,41 @@ enum class Section : uint16_t {
   grant,        // keys whose subscriptions become leases
   push_status,  // PushStatus
 
-  // Copies of partitions (recovery/replicator.h)
+  // Backups of partitions, which an owner sends in numbered batches (recovery/replicator.h)
   backup,      // the number of a batch, then snapshots (recovery/snapshot.h)
   drop,        // the number of a batch, then a list of partitions that the receiver should drop
-  backup_ack,  // the number of a batch
+  backup_ack,  // the number of a batch that has arrived
 
-  // Rotated partitions, which move as a whole to the node that needs them (rotation/rotation.h)
+  // *Rotated* partitions, which move as a whole to the node that needs them (rotation/rotation.h).
+  // A worker can *reserve* one, which queues it behind the workers that have asked earlier.
   partition_request,       // PartitionRequest
   partition,               // PartitionHead, floats: the receiver is its new owner
   partition_copy,          // PartitionHead, floats: for one worker to read
   partition_arrived,       // PartitionHead, to the previous owner and the node that routes requests
-  partition_backup,        // PartitionHead, floats
+  partition_backup,        // PartitionHead, floats: for the receiver to keep as a backup
   partition_safe,          // PartitionHead, to all: this version is now on two nodes
   partition_quiet_backup,  // as `partition_backup`, but only the sender gets `partition_safe`
-  partition_reservation,   // PartitionRequest, which waits its turn (rotation/reservations.h)
+  partition_reservation,   // PartitionRequest, to reserve it (rotation/reservations.h)
 
   // A round trip to the node that has the sender's backups (safe_points.h)
   ping,  // nothing; answered by `pong`
   pong,
 
   // The start of a generation (recovery/recovery.h)
-  inventory,    // InventoryHead, then a list of bytes for each table
+  inventory,    // InventoryHead, then a list of bytes for each table: its inventory
   handover,     // a snapshot of a partition that changes its owner
   handed_over,  // nothing: the sender has sent all its `handover` sections
-  resent,       // the number of the sender's last push: it has resent all that were not safe
+  resent,       // the number of the sender's last push: it has resent all its unsafe pushes
   replicated,   // nothing, to the coordinating node: the sender's partitions have their backups
 };
 
+// How far the workers of a node, a subtree or the job have come. Barriers are points at which all
+// workers wait for each other.
 struct ClockMark {
-  uint32_t barriers = 0;  // how many the sender has passed
-  Clock start;            // the clock at which workers continued after the last one
+  uint32_t barriers = 0;  // how many barriers the sender has passed
+  Clock start;            // the clock at which workers continued after the last barrier
   Clock clock;            // of the slowest worker; kClockNever if all wait at the next barrier
-  Clock last;             // the highest clock at which a worker has come to that barrier
+  Clock last;             // the highest clock at which a worker has come to the next barrier
   NodeId slowest;         // the node of the slowest worker
 };
 
@@ -84,8 +93,8 @@ enum class CopyMode : uint32_t {
 
 struct PullHead {
   uint32_t request = 0;  // identifies the pull; never 0
-  // Which of the sender's caches. The bitwise reproducible scheme `bsp strict` has one for each
-  // worker.
+  // Which of the sender's caches. There is one for each worker under `bsp strict`, which is bulk
+  // synchronous training that is reproducible bit by bit.
   uint32_t cache = 0;
   CopyMode mode{};
   Clock needed;  // the answer waits until the rows have all updates of earlier clocks
@@ -101,21 +110,21 @@ struct RowsHead {
 
 struct PushHead {
   uint64_t number = 0;  // counts the sender's pushes to this table, through all generations
-  UpdateKind kind{};
+  UpdateKind kind{};    // whether the updates are deltas, gradients, etc.
   uint32_t resent = 0;  // 1: sent again after a membership change, so it may be a duplicate
   Clock clock;          // `bsp strict` applies pushes in the order of (clock, worker)
   WorkerId worker;
-  OptimizerStep step;
+  OptimizerStep step;  // the learning rate with which gradients are applied
 };
 
 struct PushStatus {
-  uint64_t received = 0;  // the receiver's last push that has arrived
+  uint64_t received = 0;  // the number of the receiver's last push that has reached the sender
   uint64_t safe = 0;      // and its last one that all copies of the sender's partitions contain
 };
 
 struct PartitionRequest {
   uint32_t partition = 0;
-  NodeId origin;
+  NodeId origin;  // the node that has made the request
   // Who reserves the partition, or wants a copy. kNoWorker: the origin wants to own it at once.
   WorkerId worker;
 };
@@ -129,19 +138,20 @@ struct PartitionHead {
 // Begins an inventory, a node's list of the partitions of which it has copies.
 struct InventoryHead {
   uint64_t identity = 0;       // identifies the sending process; never 0
-  uint64_t newest_source = 0;  // the sender's newest checkpoint (RowSource::newest())
+  uint64_t newest_source = 0;  // the number of the sender's newest checkpoint; 0 if it has none
 };
 
-// A node's copy of a partition.
+// An entry of an inventory, which describes a node's copy of a partition.
 struct CopyRecord {
   uint32_t partition = 0;
-  uint32_t rows = 0;
+  uint32_t rows = 0;  // how many rows the copy has
   uint64_t version = 0;
-  uint64_t base_version = 0;  // a copy of at least this version can be updated incrementally
-  uint64_t is_primary = 0;    // 1: its last changes were made on this node
+  // Another copy of at least this version can be brought up to date by sending only changed rows.
+  uint64_t base_version = 0;
+  uint64_t is_primary = 0;  // 1: its last changes were made on this node
 };
 
-// What a node knows of a rotated partition.
+// An entry of an inventory, which says what a node knows of a rotated partition.
 struct RotatedRecord {
   uint64_t has_copy = 0;
   uint64_t version = 0;

@@ -1,9 +1,10 @@
 // Everything that one node has of one table, which is a matrix of parameters whose rows are divided
-// into *partitions* and spread over the nodes. Workers and the event loop share it. It outlives
-// changes of the set of nodes, each of which begins a new *generation*. A table either has a
-// `store` of the rows that this node owns, with caches of other nodes' rows and a log of sent
-// updates, or it is `rotated`: its partitions move as a whole between the nodes
-// (rotation/rotation.h).
+// into *partitions* and spread over the nodes. A row is addressed by its *key* and is *owned* by
+// one node. The node's workers share this object with its event loop, which handles the messages
+// between nodes. It outlives changes of the set of nodes, each of which begins a new *generation*.
+// A table either has a `store` of the rows that this node owns, with caches of other nodes' rows
+// and a `log` of the updates that it has sent to their owners and may have to send again, or it is
+// `rotated`: its partitions move as a whole to the node that needs them next (rotation/rotation.h).
 #pragma once
 
 #include <atomic>
@@ -24,11 +25,13 @@
 namespace hemiola::table {
 
 struct NodeTable {
-  // `cache_rows` is the capacity of each of its caches.
+  // `cache_rows` is the capacity of each cache of this table, in rows.
   NodeTable(TableId table_id, const TableOptions& table_options, size_t cache_rows);
 
-  // A cached copy needs a base, its value before the local changes, unless copies change only
-  // through explicit pushes of updates, which are sent at once.
+  // Whether each cached copy of a row also stores its *base*, which is its value before this node's
+  // changes. That is needed if workers change the copies themselves: when updates are simply added
+  // to rows (`adds`), or when rows may move to the nodes that use them (`moves`). Otherwise each
+  // update is sent to the row's owner at once.
   static bool copies_have_bases(const TableOptions& options) {
     return RowFormat(options).adds() || options.placement.moves();
   }
@@ -40,25 +43,26 @@ struct NodeTable {
   }
   size_t cache_of(WorkerId worker) const { return worker.value % caches.size(); }
 
-  // In a strict table even this node's rows are used through the cache, because their updates must
-  // wait for the end of the step on all workers.
+  // Whether workers access the rows that this node owns directly in `store`. In a strict table that
+  // is not `is_local`, even these rows are used through the cache, because their updates must wait
+  // for the end of the step on all workers.
   bool uses_own_rows_in_place() const { return is_local || !options.staleness.strict; }
 
   NodeId owner_of(Key key) const { return owners[store->partitioning().partition_of(key)]; }
 
   const TableId id;
   const TableOptions& options;
-  const RowFormat format;
+  const RowFormat format;  // the layout of a row, and how updates are applied to it
   const size_t cache_capacity;
-  const CachePolicy policy;
+  const CachePolicy policy;  // which rows are cached, and how their copies are kept fresh
 
   std::optional<RowStore> store;
   PushLog log;
   std::optional<RotatedPartitions> rotated;
 
   // The following are set for each generation, before workers start.
-  std::vector<NodeId> homes;   // by partition: its preferred owner (recovery/layout.h)
-  std::vector<NodeId> owners;  // by partition; not for rotated tables
+  std::vector<NodeId> homes;   // by partition: its owner when balanced (recovery/layout.h)
+  std::vector<NodeId> owners;  // by partition: its current owner; not for rotated tables
   std::vector<std::unique_ptr<RowCache>> caches;
   std::unique_ptr<Latches> latches;  // spin locks for the rows
   bool is_local = false;  // all rows are permanently here, so workers bypass the event loop
@@ -66,6 +70,8 @@ struct NodeTable {
   std::atomic<uint64_t> relocations{0};
 
   // Keeps the changes that workers could not pass to the event loop before the generation ended.
+  // `owned` lists the changed rows that this node owns, and `remote` has the updates of other
+  // nodes' rows.
   void leave_unreported(std::span<const OwnedRow> owned, RemoteUpdates remote);
   struct Unreported {
     std::mutex mutex;
@@ -74,8 +80,9 @@ struct NodeTable {
   } unreported;
 };
 
-// Overwrites the initial values of a partition with the rows of table `model_table` in `source`,
-// such as a checkpoint. Returns how many of its rows the source had.
+// Overwrites the initial values of `partition`, whose index is `number`, with rows from `source`,
+// such as a checkpoint. `model_table` is the id under which the source knows the table. Returns how
+// many of the partition's rows the source had.
 uint64_t load_partition(Partition& partition, uint32_t number, const TableSpec& spec,
                         TableId model_table, RowSource& source);
 // A rotated partition with its initial values.

@@ -1,5 +1,7 @@
 // Reads and writes the lists of keys and of records (a key with a row) in the messages of the
-// distributed tables (messages.h).
+// parameter server (messages.h). That server stores the model as tables, whose rows of parameters
+// are addressed by keys. A RowFormat says how the keys and rows of one table are encoded, and
+// Reader and Writer are cursors in a message's bytes.
 #pragma once
 
 #include <map>
@@ -14,7 +16,8 @@ namespace hemiola::table {
 // A view of records in a message or in the log that keeps sent updates for resending.
 class Records {
  public:
-  // nullopt unless `bytes` are whole records with valid keys. `row_bytes` may be 0.
+  // nullopt unless `bytes` are whole records with valid keys. `row_bytes` is the size of an encoded
+  // row, or 0 for a list of keys alone.
   static std::optional<Records> read(std::span<const std::byte> bytes, const RowFormat& format,
                                      size_t row_bytes) {
     const size_t size = format.key_bytes() + row_bytes;
@@ -46,8 +49,9 @@ inline void put_keys(Writer& writer, const RowFormat& format, std::span<const Ke
   for (const Key key : keys) to = format.put_key(key, to);
 }
 
-// Collects keys for several nodes, and sends each its list in one message. `frames` holds the
-// outgoing messages, and `kind` is their type.
+// Collects keys for several nodes, and sends each its list in one message. In send(), `frames` is
+// the buffer of outgoing messages, and `kind` is the type of the messages (Section is the enum of
+// these types).
 class KeyLists {
  public:
   void add(NodeId to, Key key) { lists_[to].push_back(key); }

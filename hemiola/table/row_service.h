@@ -1,11 +1,16 @@
-// One node's part of the parameter server protocol for a table whose rows have fixed owners and are
-// cached one by one. It routes calls and messages to the classes that do the work:
+// One node's part of the parameter server protocol for one *table*, a matrix of parameters. Each
+// row has an *owner*, the node that stores it. Other nodes cache *copies* of single rows, and may
+// keep *backups* in case the owner fails. Owners change only at the start of a *generation*, which
+// is the time between two changes of the job's set of nodes. A worker's *clock* counts its steps.
+//
+// This class routes the workers' requests (*calls*) and other nodes' messages to the classes that
+// do the work:
 //
 //   as a user of rows    RowFetcher, UpdateSender, CacheEvictor   (cache/)
 //   as their owner       RowServer, PushApplier                   (owner/)
 //   against failures     Replicator, Handover                     (recovery/)
 //
-// table_service.h describes the public methods.
+// table_service.h describes the public methods in more detail.
 #pragma once
 
 #include <memory>
@@ -24,37 +29,53 @@ class RowService final : public TableService {
  public:
   RowService(Context& context, NodeTable& table);
 
+  // The start of a generation. The nodes exchange *inventories*, which list the groups of rows that
+  // each has. plan() chooses the owners from them, and hand_over() moves the rows there.
+  // `lost_rows` supplies rows that no node has any more.
   void write_inventory(Writer& writer) const override { Handover::write_inventory(table_, writer); }
   bool plan(std::span<const Bytes> inventories) override;
   bool hand_over(LostRows& lost_rows) override { return handover_->proceed(lost_rows); }
   void start() override;
   bool is_ready_for_workers() const override;
+  // Whether the rows of this node have exactly the backups that they should have.
   bool is_replicated() const override;
+  // Whether some rows must move to other owners in the next generation to even out the load.
   bool needs_rebalancing() const override { return !is_balanced_; }
   void end_generation() override;
 
+  // Handles a *section*, the part of another node's message that concerns this table. Returns false
+  // if it is malformed.
   bool take(const ReceivedSection& section) override;
-  void poll() override;
+  void poll() override;  // sends whatever is due
+  // This node's rows now contain all updates of clocks below `complete`.
   void advance(Clock complete, bool at_barrier) override;
 
+  // The calls of workers. fetch() reads rows, push() updates them, and intend() announces rows that
+  // will be used soon (*intents*). flush() passes on changes that were made through pointers to
+  // rows, and expire() removes rows that have not been updated for long.
   void fetch(FetchCall& call) override;
   void push(const TableCall& call, TablePush& part) override;
   void intend(const TableCall& call, std::vector<Intent>& intents) override;
   void flush(const FlushCall& call, RowUses& uses) override;
   void expire(ExpireCall& call) override;
+  // A node that lags so far behind in confirming this node's updates that workers must wait.
   std::optional<NodeId> backlog() const override;
 
+  // The number of this node's latest message of updates, which can be passed to is_delivered().
   uint64_t flushed() const override { return table_.log.last_number(); }
   bool is_delivered(uint64_t flushed) const override;
+  // A *commit* brings all updates so far into the backups. `hurry` says that a worker waits for it.
   Commit begin_commit(bool hurry) override;
   bool is_committed(const Commit& commit) const override;
+  // Whether some updates reach the backups only by a commit, so that regular commits are needed.
   bool holds_back_updates() const override;
   Duration time_between_commits() const override;
 
+  // Adds to `sum` the sizes of what is stored besides rows, such as the log of sent updates.
   void add_bookkeeping(TableStateMachine::Bookkeeping& sum) const override;
 
  private:
-  // The parts that work on one cache.
+  // The objects that work on one of the node's caches of copies.
   struct CacheParts {
     CacheParts(RowService& service, uint32_t number);
 
@@ -68,14 +89,16 @@ class RowService final : public TableService {
   // These two handle the messages to and from the owner of a row.
   bool take_as_owner(const ReceivedSection& section);
   bool take_from_owner(const ReceivedSection& section);
-  // Records that `author` has changed rows of this node, so that backups and copies get updated.
+  // Records that the node `author` has changed rows that this node owns, so that backups and copies
+  // get updated.
   void note_changes(std::span<const OwnedRow> rows, NodeId author);
   // After the set of nodes has changed: sends logged updates again, to the rows' present owners.
   void resend_log();
-  // The caller of the next three holds the cache's lock. This one begins and ends the worker's
-  // announced uses of rows (cache/intents.h) that are due at `clock`, the worker's step number.
+  // The caller of the next three holds the cache's lock. This one activates the worker's intents
+  // (cache/intents.h) that begin at `clock`, and retires those that end there.
   void act_on_intents(WorkerId worker, Clock clock);
-  // Prefetches rows whose announced use begins.
+  // Prefetches rows whose intent begins. `mode` says whether the owner is to keep the copies fresh.
+  // They must have all updates of clocks below `needed`, and are wanted for `clocks` steps.
   void want(CacheParts& parts, std::span<const Key> keys, CopyMode mode, Clock needed,
             int64_t clocks);
   void stop_wanting(CacheParts& parts, std::span<const Key> keys);
@@ -83,8 +106,8 @@ class RowService final : public TableService {
   Context& context_;
   NodeTable& table_;
   Intents intents_;
-  WantedRows wanted_;
-  std::vector<RowFinder> finders_;  // by node
+  WantedRows wanted_;  // the rows that this node's workers will use soon, or use all the time
+  std::vector<RowFinder> finders_;  // look up owned rows by key; one for each requesting node
   PushApplier applier_;
   RowServer server_;
   Replicator replicator_;
@@ -95,9 +118,12 @@ class RowService final : public TableService {
   bool is_balanced_ = true;
   bool repairs_before_start_ = false;  // workers wait until all backups are complete
   uint32_t nodes_resending_ = 0;       // nodes whose resend_log() has not completely arrived
-  uint64_t reported_sweep_ = 0;        // the number of the last completed round of backups
-  Clock last_barrier_;
-  uint64_t last_push_of_complete_clocks_ = 0;  // only in the reproducible mode, `bsp strict`
+  // The number of the last completed transfer of changes to the backups.
+  uint64_t reported_sweep_ = 0;
+  Clock last_barrier_;  // the clock at which the workers last met at a barrier
+  // flushed() at the last advance(). It is used only in bulk synchronous training that must be
+  // reproducible bit by bit (`bsp strict`).
+  uint64_t last_push_of_complete_clocks_ = 0;
 };
 
 }  // namespace hemiola::table

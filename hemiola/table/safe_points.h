@@ -1,10 +1,12 @@
-// Tracks when a worker's updates have become durable against the failure of one node.
+// Tracks when a worker's updates have become durable against the failure of one node. The model
+// consists of *tables*, which are matrices of parameters. Each row is stored by one node, and
+// another node keeps a *backup* of it.
 //
 // A worker may report a block (a part of the training data) as done only when its updates cannot be
-// lost any more. The worker therefore asks for a numbered *point* that follows all its changes so
-// far. A *commit* makes all earlier points *safe*, that is, durable: every table of parameters
-// sends the updates that it has buffered. The commit ends when these updates and the changes of
-// this node's own rows have reached the backups. Commits can be expensive, so there is a minimum
+// lost any more. The worker therefore asks for a *point*, a sequence number that stands for all its
+// updates so far. A *commit* makes all earlier points *safe*, that is, durable: every table sends
+// the updates that it has buffered. The commit ends when these updates and the changes of the rows
+// that this node stores have reached the backups. Commits can be expensive, so there is a minimum
 // time between them unless a worker is waiting.
 #pragma once
 
@@ -19,6 +21,8 @@ namespace hemiola::table {
 
 class SafePoints {
  public:
+  // `context` gives access to the node's current time and outgoing messages. Each of the `services`
+  // runs the protocol of one table on this node.
   SafePoints(Context& context, std::span<const std::unique_ptr<TableService>> services)
       : context_(context), services_(services) {}
 
@@ -26,20 +30,22 @@ class SafePoints {
   uint64_t add(bool waited_for);
   bool is_safe(uint64_t point) const { return point <= safe_; }
 
-  // The node that has this node's backups has answered a ping, so it has received all earlier
-  // messages. A commit for which a worker waits needs that answer.
+  // A commit for which a worker waits also pings the node that has this node's backups, and cannot
+  // end before the answer (the *pong*), which shows that all earlier messages have arrived there.
+  // Call this for each such answer.
   void on_pong() { ++pongs_; }
-  // Begins a commit if one is due. Call it before the tables' TableService::poll().
+  // Begins a commit if one is due. Call it before TableService::poll(), in which each table sends
+  // its pending messages.
   void begin_commit();
   // Ends the commits that are complete, and lets the workers see that their points are safe.
   void end_commits();
 
  private:
   struct Commit {
-    uint64_t point = 0;
+    uint64_t point = 0;  // the last point that it makes safe
     // The number of pings that must have been answered before the commit ends.
     uint64_t pings = 0;
-    std::vector<TableService::Commit> of_tables;
+    std::vector<TableService::Commit> of_tables;  // each table's part of the commit
   };
 
   Context& context_;
@@ -48,9 +54,9 @@ class SafePoints {
   uint64_t last_ = 0;
   uint64_t waited_for_ = 0;
   uint64_t begun_ = 0;  // the last point that a commit covers
-  uint64_t safe_ = 0;
+  uint64_t safe_ = 0;   // the last point that is safe
   std::deque<Commit> commits_;
-  std::optional<Instant> last_commit_;
+  std::optional<Instant> last_commit_;  // when the last commit began
   uint64_t pings_ = 0;
   uint64_t pongs_ = 0;
 };

@@ -2,14 +2,17 @@
 // matrix of parameters, whose rows are divided into partitions that different nodes own. One object
 // serves one generation, the time between two changes of the membership (the job's set of nodes).
 //
-// It only connects the parts, which docs/protocols/tables.md describes together:
+// Besides its owner, other nodes may have a cached *copy* of a row, for fast access, and a
+// *backup*, in case the owner fails.
+//
+// The class only connects the following parts, which docs/protocols/tables.md describes together:
 //
 //   Frames       (frames.h)              one reliable, ordered stream to each node
-//   ClockTree    (clock_tree.h)          the clock of the slowest worker, and barriers
+//   ClockTree    (clock_tree.h)          the step count of the slowest worker, and barriers
 //   Recovery     (recovery/recovery.h)   who owns which partition after a change of the membership
 //   TableService (table_service.h)       one for each table: its rows, copies and backups
 //   SafePoints   (safe_points.h)         which updates would survive a failure
-//   WorkerCalls  (worker_calls.h)        the calls of this node's workers
+//   WorkerCalls  (worker_calls.h)        the requests of this node's workers
 #pragma once
 
 #include <memory>
@@ -21,9 +24,10 @@ namespace hemiola {
 
 class TableStateMachine : public StateMachine {
  public:
-  // When it is told that the links to all nodes are up (Connected), it recovers the partitions if
-  // necessary, and reports StateReady when workers may start. A node that is leaving runs it too,
-  // and only hands over what it has. `lost_rows` supplies partitions that no node has any more. The
+  // When the state machine is told that the links to all nodes are up (Connected), it runs the
+  // recovery if necessary, which settles who owns each partition. It reports StateReady when
+  // workers may start. A node that is leaving runs it too, and only transfers its rows to the
+  // others. `lost_rows` supplies partitions that no node has any more, from a checkpoint. The
   // arguments must outlive this.
   explicit TableStateMachine(TableSet& tables, RowSource* lost_rows = nullptr);
   ~TableStateMachine() override;
@@ -32,20 +36,22 @@ class TableStateMachine : public StateMachine {
   void on(Event& event, Instant now, Outbox& out) override;
 
   // Moves all updates that are not in the backups yet into the TableSet, which holds this node's
-  // data, for the next generation. REQUIRES: the workers' Clients are destroyed. This object gets
-  // no more events.
+  // data, for the next generation. REQUIRES: the workers' Clients (their handles to the tables) are
+  // destroyed. This object gets no more events.
   void end_generation();
 
-  // What this node has recovered, once it has reported StateReady.
+  // How many rows of failed nodes this node has recovered. Valid once it has reported StateReady.
   RowsRecovered rows_recovered() const;
-  // The partitions that this node owns have all the copies that they should have, and no others.
+  // Whether each partition that this node owns is stored on exactly the nodes that should store it.
   bool is_replicated() const;
 
-  // What the protocol holds besides rows. It must not grow with time.
+  // The sizes of what the protocol stores besides rows. They must not grow with time.
   struct Bookkeeping {
-    size_t log_bytes = 0;            // updates that may have to be sent again
-    size_t directory_entries = 0;    // owned rows whose copies on other nodes are kept fresh
-    size_t retained_partitions = 0;  // backups of moving partitions (rotation/rotation.h)
+    size_t log_bytes = 0;          // updates that may have to be sent again
+    size_t directory_entries = 0;  // owned rows whose copies on other nodes are kept fresh
+    // In tables whose partitions move to the node that needs them (rotation/rotation.h): the
+    // partitions that this node keeps as backups.
+    size_t retained_partitions = 0;
   };
   Bookkeeping bookkeeping() const;
 

@@ -1,6 +1,7 @@
-// The protocol of one parameter table on one node, as the TableStateMachine, which runs all tables,
-// sees it. RowService (row_service.h) implements it for tables whose rows are cached one by one,
-// and Rotation (rotation/rotation.h) for tables whose partitions (groups of rows) move as a whole.
+// The interface of the protocol that serves one parameter table (a matrix whose rows are
+// distributed over the nodes) on one node. Its caller is the TableStateMachine, which runs all
+// tables. RowService (row_service.h) implements it for tables whose rows are cached one by one, and
+// Rotation (rotation/rotation.h) for tables whose partitions (groups of rows) move as a whole.
 //
 // A *generation* is the time between two changes of the job's set of nodes. It starts with a
 // recovery, in which the nodes exchange *inventories*: lists of the partitions of which they have
@@ -23,12 +24,12 @@ class TableService {
  public:
   virtual ~TableService() = default;
 
-  // The start of a generation, in this order (recovery/recovery.h). The first generation of a job
-  // needs only start().
+  // The next four methods are called at the start of a generation, in this order
+  // (recovery/recovery.h). The first generation of a job needs only start().
 
   virtual void write_inventory(Writer& writer) const = 0;
-  // Decides from the inventories of all nodes, by rank, who owns what. Returns false if one is
-  // malformed.
+  // Decides from the inventories of all nodes, indexed by rank, which node will own each partition.
+  // Returns false if one is malformed.
   virtual bool plan(std::span<const Bytes> inventories) = 0;
   // Does a limited part of the work of bringing partitions to their planned owners, and returns
   // true when all of it is done. `lost_rows` supplies rows of which no node has a copy.
@@ -36,29 +37,36 @@ class TableService {
   // Called when all nodes have their partitions.
   virtual void start() = 0;
   virtual bool is_ready_for_workers() const = 0;
-  // The partitions that this node owns have all the copies that they should have, and no others.
+  // The partitions that this node owns have all the backups (copies on other nodes) that they
+  // should have, and no others.
   virtual bool is_replicated() const = 0;
   // Some partitions are not on the nodes that should own them (recovery/layout.h), and move there
   // in the next generation.
   virtual bool needs_rebalancing() const { return false; }
   virtual void end_generation() = 0;
 
-  // Handles one message of another node. Returns false if it is malformed.
+  // Handles one section, which is the part of another node's message that concerns this table.
+  // Returns false if it is malformed.
   virtual bool take(const ReceivedSection& section) = 0;
   // Is called after every event, and sends whatever is due.
   virtual void poll() = 0;
   // This node's rows now contain all updates of clocks (training steps) below `complete`.
+  // `at_barrier` says that the workers have reached this clock by meeting at a barrier.
   virtual void advance(Clock complete, bool at_barrier) = 0;
 
-  // The calls of workers (calls.h). They read rows, update rows, announce rows that will be used
-  // soon, and pass on changes made in place. A fetch may complete when FetchCall::missing has
-  // become 0.
+  // These handle the requests (*calls*) of workers; see calls.h. fetch() reads rows, push() updates
+  // rows, and intend() announces rows that will be used soon. flush() passes on the changes that a
+  // worker has made directly through pointers to rows, which `uses` lists. A fetch may complete
+  // when FetchCall::missing, the count of what it still waits for, has become 0.
   virtual void fetch(FetchCall& call) = 0;
   virtual void push(const TableCall& call, TablePush& part) = 0;
   virtual void intend(const TableCall& call, std::vector<Intent>& intents) = 0;
   virtual void flush(const FlushCall& call, RowUses& uses) = 0;
-  virtual void expire(ExpireCall&) {}    // only for sparse tables
-  virtual void reserve(ReserveCall&) {}  // only for rotated tables
+  // Removes rows that have not been updated for long. It is only for sparse tables, which create
+  // rows as new keys appear.
+  virtual void expire(ExpireCall&) {}
+  // Reserves a partition for a worker. It is only for tables whose partitions move (Rotation).
+  virtual void reserve(ReserveCall&) {}
   // Returns a node that lags so far behind in confirming this node's updates that workers must
   // wait.
   virtual std::optional<NodeId> backlog() const { return std::nullopt; }
@@ -71,16 +79,17 @@ class TableService {
   // A commit brings all flushed updates into the backups, the copies on other nodes
   // (safe_points.h).
   struct Commit {
-    uint64_t flushed = 0;
-    uint64_t round = 0;  // the round of backups that must complete
+    uint64_t flushed = 0;  // stands for the updates to commit, like a result of flushed()
+    uint64_t round = 0;    // the numbered transfer of changes to the backups that must complete
   };
   virtual Commit begin_commit(bool hurry) = 0;  // `hurry`: a worker is waiting for it
   virtual bool is_committed(const Commit& commit) const = 0;
-  // Whether some updates reach the backups only by a commit. Commits are then needed even if nobody
-  // asks.
+  // Whether some updates reach the backups only by a commit. Commits are then needed at regular
+  // intervals, even if no worker asks for one.
   virtual bool holds_back_updates() const = 0;
   virtual Duration time_between_commits() const = 0;
 
+  // Adds to `sum` the sizes of what the protocol stores besides rows, such as its log of updates.
   virtual void add_bookkeeping(TableStateMachine::Bookkeeping& sum) const = 0;
 };
 

@@ -1,5 +1,9 @@
-// One node's part of the distributed tables of parameters: the memory that its workers and its
-// event loop share.
+// One node's part of the distributed tables of parameters: the memory that its workers share with
+// its event loop, which handles the node's messages.
+//
+// A table is a matrix whose rows are grouped into *partitions*. Each partition is stored by one
+// node, its *owner*, and another node may keep a *backup* of it. Other nodes cache the rows that
+// they use.
 //
 // A TableSet lives as long as the node, through all generations (the times between two changes of
 // the membership, which is the set of nodes). Workers use it through a Client each (client.h). In
@@ -36,8 +40,8 @@ struct NodeTable;
 // The same on all nodes and in all generations.
 struct TableSetup {
   std::vector<TableOptions> tables;
-  Sampling sampling = {};
-  uint32_t copies = 1;  // on how many nodes each row is stored, 1 or 2
+  Sampling sampling = {};  // how workers draw random rows, such as negative samples
+  uint32_t copies = 1;     // on how many nodes each row is stored, 1 or 2
   // The memory for copies of other nodes' rows, in all tables together. The rows that the current
   // steps of the node's workers are using may exceed it.
   size_t cache_bytes = size_t{256} << 20;
@@ -50,20 +54,22 @@ class TableSet {
     as_joiner,  // the job has begun without this node, which gets its rows from the others
   };
 
-  // `place` has this node's rank and the numbers of nodes and workers, and `roster` identifies the
-  // members. Throws Error for invalid options.
+  // `place` has this node's rank (its position among the current nodes) and the numbers of nodes
+  // and workers. `roster` says which node has each rank. Throws Error for invalid options.
   TableSet(TableSetup setup, const Place& place, Roster roster = {}, Start start = Start::with_job);
   ~TableSet();
 
-  // Replaces the initial values of this node's rows and backups. All nodes must call it, with the
-  // same rows, before their first state machine starts. RowSource::open() is not called.
+  // Replaces the initial values of this node's rows and backups by those from `source`, such as a
+  // checkpoint. All nodes must call it, with the same rows, before their first state machine
+  // starts. It does not call RowSource::open().
   void load(RowSource& source);
   // REQUIRES: TableStateMachine::end_generation() was called for the last generation.
   void begin_generation(const Place& place, Roster roster);
 
   const Place& place() const { return place_; }
   const Roster& roster() const { return roster_; }
-  // Whether the generation begins with a recovery (recovery/recovery.h).
+  // Whether the generation begins with a *recovery*, in which the nodes agree on the partitions'
+  // new owners and restore those of failed nodes (recovery/recovery.h).
   bool recovers() const { return recovers_; }
   // Distinguishes this process from all others that the job has had.
   uint64_t identity() const { return identity_; }
@@ -76,18 +82,20 @@ class TableSet {
   table::NodeTable& operator[](TableId table) const { return *tables_[table.value]; }
   TableId find(std::string_view name) const;
 
-  // The tables of the model differ from the tables of this set only under rotation, where whole
-  // partitions move between nodes (rotation/rotation.h). Several consecutive rotated tables then
-  // hold one table of the model. Saved models and checkpoints number tables as the model does.
-  bool rotated() const;  // at least one table is
+  // Normally each table that the model declares is one table of this set. The exception is a
+  // *rotated* table, whose partitions move as a whole to the node that needs them next
+  // (rotation/rotation.h). Several consecutive rotated tables of this set may hold one table of the
+  // model. Saved models and checkpoints number tables as the model does.
+  bool rotated() const;  // whether any table is rotated
   // The number of tables of the model.
   uint32_t in_model() const { return static_cast<uint32_t>(model_starts_.size()) - 1; }
   const TableSpec& model_spec(TableId model_table) const;
   TableId model_table_of(TableId table) const;
 
-  // The partitions of a table of the model that this node owns, with the model's keys and rows.
-  // After a barrier they contain all updates. Rotated partitions may be on their way between two
-  // nodes, and are then in no node's result; other rows never change their owner in a generation.
+  // The partitions of a table of the model that this node owns, with keys and rows as the model's
+  // table has them. After a barrier they contain all updates. Rotated partitions may be on their
+  // way between two nodes, and are then in no node's result; other rows never change their owner in
+  // a generation.
   std::vector<PartitionView> owned_partitions(TableId model_table) const;
 
   // A copy of a partition, as its owner or a backup has it. Of several copies of a partition, which
@@ -104,15 +112,16 @@ class TableSet {
   // Any thread may call these.
   struct Memory {
     uint64_t owned_bytes = 0;   // rows with their keys and their index
-    uint64_t backup_bytes = 0;  // the same for copies of other nodes' partitions
-    uint64_t cache_bytes = 0;
+    uint64_t backup_bytes = 0;  // the same for backups of other nodes' partitions
+    uint64_t cache_bytes = 0;   // cached rows of other nodes
   };
   Memory memory() const;
-  // How often a row or a rotated partition has relocated to this node in this generation.
+  // How often in this generation a rotated partition has moved to this node, or the node has
+  // obtained a lease on a row. A *lease* is the right to change a row of another node without
+  // telling the owner.
   uint64_t relocations(TableId table) const;
 
-  // Where a row is, for tests. A lease is a node's right to change a row of another node without
-  // telling the owner. Only the event loop's thread may call it.
+  // For tests: in which way this node has a row. Only the event loop's thread may call holding().
   enum class Holding : uint8_t {
     none,
     copy,        // a cached copy
@@ -122,11 +131,14 @@ class TableSet {
   };
   Holding holding(TableId table, Key key) const;
 
-  // The tightest staleness bound of all tables: how far a worker may be ahead of the slowest.
+  // The tightest staleness bound of all tables: how many steps a worker may be ahead of the
+  // slowest.
   const StalenessRule& gate() const { return gate_; }
-  // No other thread or node needs to know when a worker ticks, that is, ends a step.
+  // True if no other thread or node needs to know when a worker *ticks*, that is, ends a step. This
+  // is so if the job has only one worker, or if no table has a staleness bound.
   bool ticks_alone() const { return ticks_alone_; }
-  // No other node needs to know that, because all tables rotate and have no staleness bound.
+  // True if all tables are rotated and have no staleness bound, so that a tick causes no message to
+  // another node.
   bool ticks_unheard() const { return ticks_unheard_; }
 
   // The event loop publishes the following for the workers.
@@ -137,15 +149,17 @@ class TableSet {
   // Whether some partitions have copies on other nodes. Only then does Client::secure(), which
   // makes a worker's updates survive the failure of its node, have something to wait for.
   std::atomic<bool> has_backups{false};
-  // All changes before the Client::secure() that returned this number are in the backups.
+  // Client::secure() returns increasing numbers. Once this has reached such a number, the changes
+  // that the worker made before that call are in the backups.
   std::atomic<uint64_t> safe_point{0};
 
-  // The runtime sets this on all nodes when the job is about to end for lack of memory. The
-  // partitions of large tables are then no longer copied to further nodes.
+  // This is set on all nodes when the job is about to end for lack of memory. It pauses the
+  // background copying by which the partitions of large tables get new backups or owners after a
+  // change of the membership, because that would take more memory.
   std::atomic<bool> pause_copying{false};
 
-  // Rows that this node has recovered since workers last ran. If a generation ends before they
-  // start, the next one must report these too.
+  // Counts of the rows that this node has recovered since workers last ran, which are reported when
+  // the workers start. If a generation ends before that, the next one must report these too.
   RowsRecovered unreported_recovery;
 
  private:

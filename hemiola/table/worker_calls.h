@@ -1,10 +1,11 @@
-// Handles the calls (requests) of a node's workers to the parameter tables (calls.h), and completes
-// each when the worker may continue.
+// Handles the calls (requests) of a node's workers to the distributed parameter tables, such as
+// fetching rows, pushing updates or ending a step (calls.h), and completes each when the worker may
+// continue.
 //
-// It also tells the ClockTree, which finds the job's slowest worker, how far the workers are. A
-// worker's clock, the number of steps that it has completed, is reported only when the tables have
-// delivered the updates of these steps, because other nodes conclude from the clock that they have
-// these updates.
+// It also tells the ClockTree, which finds the job's slowest worker, the clocks of this node's
+// workers. A worker's clock, the number of steps that it has completed, is reported only when the
+// updates of these steps have been delivered to the other nodes, because other nodes conclude from
+// the clock that they have these updates.
 #pragma once
 
 #include <deque>
@@ -20,12 +21,14 @@ namespace hemiola::table {
 
 class WorkerCalls {
  public:
-  // `context` holds what the parts of the tables' protocol share, and `services` run that protocol,
-  // one for each table. `safe_points` tracks when a worker's updates have reached the backups.
+  // `services` has one object for each table, which exchanges its rows and updates with other
+  // nodes, and `context` is the state that they share. `safe_points` tracks when a worker's updates
+  // have reached the backups, the duplicates of the rows on a second node.
   WorkerCalls(Context& context, std::span<const std::unique_ptr<TableService>> services,
               ClockTree& clocks, SafePoints& safe_points)
       : context_(context), services_(services), clocks_(clocks), safe_points_(safe_points) {}
 
+  // Starts to handle a call. The call is pending until complete_calls() completes it.
   void take(TableCall& call);
   // Reports to the ClockTree the clocks whose updates have been delivered by now.
   void count_delivered_clocks();
@@ -33,6 +36,7 @@ class WorkerCalls {
   void complete_calls();
 
  private:
+  // A call that has not been completed yet.
   struct Waiting {
     TableCall* call = nullptr;
     Instant since;
@@ -42,12 +46,16 @@ class WorkerCalls {
   struct UncountedClock {
     WorkerId worker;
     Clock clock;
-    bool at_barrier = false;
-    std::vector<uint64_t> flushed;  // by table: stands for the updates that must be delivered first
+    bool at_barrier = false;  // the worker has entered a barrier with this clock
+    // For each table: a number from TableService::flushed() that identifies the updates which must
+    // be delivered before the clock is reported.
+    std::vector<uint64_t> flushed;
   };
 
+  // Passes a worker's updates on to the tables, for example at the end of a step or at a barrier.
   void flush(FlushCall& call);
-  // A node that lags so far behind in confirming this node's updates that workers must wait.
+  // Returns a node, if there is one, that lags so far behind in confirming this node's updates that
+  // workers must wait.
   std::optional<NodeId> backlog() const;
   bool may_complete(const TableCall& call) const;
   std::string reason_for_waiting(const TableCall& call) const;

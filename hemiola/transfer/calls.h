@@ -1,6 +1,8 @@
-// The messages of the file transfer protocol, and the calls through which threads use the node's
-// FileStateMachine (state_machine.h). A client thread posts AskFile. A server thread alternates
-// between NextFileRequest and AnswerFile.
+// The messages with which nodes that share no file system read and write each other's files, and
+// the calls through which threads send and receive them. A *call* is a request that a thread posts
+// to its own node's FileStateMachine (state_machine.h), and whose completion it waits for. A client
+// thread posts AskFile. A server thread, on the node that has the files, alternates between
+// NextFileRequest and AnswerFile.
 #pragma once
 
 #include <optional>
@@ -18,7 +20,7 @@ struct FileRequest {
     read,    // up to `size` bytes from `offset` on
     create,  // start a new file
     write,   // append `bytes`; `offset` is the size so far
-    commit,  // the file is complete
+    commit,  // the file is complete, so make it visible under its name
     gone     // never sent: tells the server thread to discard a departed node's uncommitted files
   };
   What what{};
@@ -27,6 +29,7 @@ struct FileRequest {
   uint32_t size = 0;
   Bytes bytes;
 
+  // `id` is the number by which the client matches an answer to its request.
   Bytes encode(uint64_t id) const;
   static std::optional<FileRequest> decode(const Bytes& body, uint64_t& id);
 };
@@ -43,6 +46,7 @@ struct FileAnswer {
   static std::optional<FileAnswer> decode(const Bytes& body, uint64_t& id);
 };
 
+// The base of the three calls below. `op` says which of them it is.
 struct FileCall : Call {
   enum class Op : uint8_t { ask, next, answer };
   explicit FileCall(Op o) : Call(StateMachineId::files), op(o) {}
@@ -50,7 +54,7 @@ struct FileCall : Call {
 };
 
 // Addresses any connected node. For a node that is joining a running job, that is the leader (the
-// coordinating node), which admits it.
+// coordinating node), which accepts new nodes into the job.
 inline constexpr NodeId kAnyNode{UINT32_MAX};
 
 // Sends a request and waits for the answer. The call fails if the other node leaves the job first,
@@ -59,7 +63,7 @@ struct AskFile : FileCall {
   AskFile() : FileCall(Op::ask) {}
   NodeId to;
   // If false, the call also fails when the connection breaks, or when no answer comes within a few
-  // seconds during a membership change. The caller can then try another node.
+  // seconds while the job's set of nodes is changing. The caller can then try another node.
   bool patient = true;
   FileRequest request;
   FileAnswer answer;  // result

@@ -35,15 +35,16 @@ class FileTransfer {
   FileTransfer(CallRunner run_call, NodeId server, const FileStore& store = disk())
       : run_call_(std::move(run_call)), server_(server), store_(store) {}
 
-  // Both throw Error if a disk fails or the other node leaves the job, and JobEnded if the job
-  // ends.
+  // fetch() downloads the server's file `name` to `to_path`, and send() uploads the local file
+  // `path` as `name`. Both throw Error if a disk fails or the other node leaves the job, and
+  // JobEnded if the job ends.
   void fetch(const std::string& name, const std::string& to_path) const;
   void send(const std::string& path, const std::string& name) const;
   // Returns the content of a file of at most kFileChunk bytes.
   std::string read(const std::string& name) const;
-  // Reads up to kFileChunk bytes from `offset` on. Unless `patient` is set, it fails instead of
-  // waiting when the connection breaks, or when no answer comes for a few seconds while the set of
-  // nodes changes.
+  // Reads up to kFileChunk bytes from `offset` on. If `patient` is set, it keeps waiting through
+  // interruptions. Otherwise it fails when the connection breaks, or when no answer comes for a few
+  // seconds while the set of nodes changes.
   FileAnswer read_chunk(const std::string& name, uint64_t offset, bool patient) const;
 
  private:
@@ -74,6 +75,7 @@ class FileServer {
   // Answers requests until the job ends.
   void serve();
 
+  // Handles one request of the node `from`. serve() calls it for each.
   FileAnswer answer(NodeId from, const FileRequest& request);
 
  private:
@@ -84,6 +86,7 @@ class FileServer {
   };
 
   void write(const Key& key, const FileRequest& request);
+  // Completes an upload by giving the file its final name.
   void commit(const Key& key);
 
   const CallRunner run_call_;

@@ -1,5 +1,5 @@
-// Implements the public FileExchange, with which a node that lacks a data file gets it from another
-// node, on top of the file transfer protocol.
+// Implements the public interface FileExchange, with which a node that lacks a file of training
+// data gets it from another node of the job. It uses the protocol in file_transfer.h.
 //
 // A download asks the peers in the order of their ranks and stays with the first one that answers.
 // If that peer fails, the download continues at the same offset from the next one.
@@ -24,8 +24,9 @@ namespace hemiola {
 class NodeFileExchange final : public FileExchange {
  public:
   // `run_call` posts a request (a Call) to the node's event loop and waits for its completion.
-  // `max_nodes` bounds the ranks of the job. Set `may_join_late` if the job may be running already,
-  // in which case this node is at first connected to only one peer, whose rank it does not know.
+  // All ranks (the nodes' numbers) in the job are below `max_nodes`. Set `may_join_late` if the job
+  // may be running already, in which case this node is at first connected to only one peer, whose
+  // rank it does not know.
   NodeFileExchange(CallRunner run_call, NodeId self, uint32_t max_nodes, bool may_join_late);
 
   // Starts serving files to other nodes. `locator` maps the name of a file to its local path.
@@ -47,7 +48,7 @@ class NodeFileExchange final : public FileExchange {
   void call_node(Call& call);
 
   std::vector<NodeId> peers_;           // in the order in which they are asked
-  std::atomic<size_t> last_sender_{0};  // index into peers_
+  std::atomic<size_t> last_sender_{0};  // index into peers_ of the peer that has answered last
 
   std::shared_mutex node_mutex_;  // held while the node is in use
   CallRunner run_call_;           // empty after close(); guarded by node_mutex_

@@ -1,12 +1,14 @@
-// A run's model and checkpoints must end up in the folder of the leader, the node that coordinates
-// the job, even if other nodes cannot see that folder. SendingStore is a FileStore (the interface
-// through which files are written) that hides the difference: a file is written locally, and the
-// rename that would publish it uploads it to the leader instead. If the upload fails, for example
-// because the leader has left, the file is published locally.
+// Each run (one execution of a training job) has a *run folder*, the directory for its output. The
+// saved model and the checkpoints must end up on the machine of the leader, the node that
+// coordinates the job, even if other nodes cannot see its folders. SendingStore is a FileStore (the
+// interface through which files are written) that hides the difference: a file is written locally
+// under a temporary name, and the rename that would give it its final name uploads it to the leader
+// instead. If the upload fails, for example because the leader has left, the file is renamed
+// locally.
 //
-// To detect a shared folder, each node writes a marker file with a number that identifies its
-// process into its run folder. A node that finds the leader's marker in its own folder does not
-// upload anything.
+// To detect a shared folder, each node writes a marker file into its run folder. The file holds a
+// number that identifies the node's process. A node that finds the leader's marker in its own
+// folder does not upload anything.
 //
 // Thread-safe.
 #pragma once
@@ -30,13 +32,16 @@ class SendingStore final : public FileStore {
   // Removes the marker file, and the folders that uploads have left empty.
   ~SendingStore() override;
 
-  // Sets the local paths of the run's folder and of its checkpoint folder.
+  // Sets the local paths of the run folder and of the checkpoint folder, and writes the marker
+  // file.
   void enter(const std::string& run, const std::string& checkpoints);
   // Sets the leader, to which files are uploaded from now on.
   void follow(const Member& leader);
-  // Returns the local path for a file that another node uploads while this node is the leader.
+  // Returns the local path for a file that another node uploads under `name`, while this node is
+  // the leader.
   std::string place(const std::string& name) const;
 
+  // These return 0, or an errno value. disk() is the FileStore of the local file system.
   int create(const std::string& path, std::unique_ptr<File>& file) const override;
   int rename(const std::string& from, const std::string& to) const override;
   int remove(const std::string& path) const override { return disk().remove(path); }
@@ -44,6 +49,7 @@ class SendingStore final : public FileStore {
   int sync_folder(const std::string& path) const override {
     return is_remote() ? 0 : disk().sync_folder(path);
   }
+  // Whether files are uploaded, because this node does not share the leader's folder.
   bool is_remote() const override;
 
  private:
@@ -53,8 +59,10 @@ class SendingStore final : public FileStore {
   const Member self_;
   mutable std::mutex mutex_;
   Member leader_ = self_;
-  std::map<std::string, std::string> folders_;  // local path by the prefix of transferred names
-  mutable std::set<std::string> emptied_;       // folders from which uploads have removed files
+  // The name of an uploaded file begins with "run/" or "checkpoints/". This maps each of the two
+  // prefixes to its local folder.
+  std::map<std::string, std::string> folders_;
+  mutable std::set<std::string> emptied_;  // folders from which uploads have removed files
 };
 
 }  // namespace hemiola

@@ -1,7 +1,9 @@
-// Nodes without a shared file system exchange data, checkpoints and models over the job's own
-// connections. This state machine routes file requests to the serving node and the answers back. It
-// never touches a file, because the event loop must not wait for a disk; background threads do the
-// I/O (file_transfer.h).
+// Nodes without a shared file system exchange training data, checkpoints and models over the
+// connections that the job also uses for training. This state machine routes file requests to the
+// serving node and the answers back. It never touches a file, because the event loop must not wait
+// for a disk; background threads do the I/O (file_transfer.h). Threads use the state machine
+// through *calls*: AskFile sends a request to another node and waits for the answer,
+// NextFileRequest waits for a request to serve, and AnswerFile answers it.
 //
 // Each thread has at most one request in flight, so memory is bounded by the number of threads.
 // When a connection breaks, unanswered requests are resent over the next connection.
@@ -35,7 +37,10 @@ class FileStateMachine : public StateMachine {
   // Fails the pending requests for which `which` returns true.
   template <class Which>
   void fail_requests(const Which& which, Outbox& out);
+  // True for a request other than a read if the set of nodes is changing and there is no connection
+  // to the serving node. Such a request fails at once.
   bool cannot_be_delivered(const AskFile& ask) const;
+  // Hands received requests to the threads that wait to serve one.
   void dispatch_requests(Outbox& out);
 
   uint64_t last_id_;                                 // the id of this node's latest request
@@ -46,7 +51,8 @@ class FileStateMachine : public StateMachine {
   std::set<NodeId> clients_;                         // nodes that have asked for something
   std::set<NodeId> links_;                           // nodes to which there is a connection
   Membership membership_;                            // the job's nodes; empty until they are known
-  bool membership_changing_ = false;                 // a membership change is in progress
+  // A node has failed, left or joined, and the new list of the job's nodes is not in effect yet.
+  bool membership_changing_ = false;
 };
 
 }  // namespace hemiola

@@ -1,9 +1,10 @@
-// Blocks: the units of work that the engine assigns to workers.
+// Blocks: the units of work that the engine (Hemiola's library) assigns to workers.
 //
 // Machines differ in speed and may fail, so the data are not split among the workers in advance.
 // Instead they are cut into many blocks, and each worker asks for the next one when it is free. A
 // block counts as done only when its updates would survive the failure of its node; otherwise it is
-// assigned again. Run::blocks() and Run::for_each_block() are the two loops over blocks.
+// assigned again. Run::blocks() and Run::for_each_block() are the two loops over blocks; Run is the
+// object through which a worker's training code uses the engine.
 #pragma once
 
 #include <cstdint>
@@ -26,22 +27,25 @@ namespace runtime {
 class BlockLoops;
 }
 
-// A block of Run::blocks(): consecutive numbers of examples. Use it as `for (size_t i : block)`,
-// `block[0]` and `block.size()`.
+// A block of Run::blocks(): a range of consecutive example indices. Use it as
+// `for (size_t i : block)`, `block[0]` and `block.size()`.
 using Examples = std::ranges::iota_view<size_t, size_t>;
 
 // The result of a loop over blocks. It is the same in all workers, and contains every block exactly
 // once, even if the block was repeated after a failure.
 struct Totals {
-  double examples = 0;
-  std::vector<double> sums;  // of the values given to Run::add()
+  double examples = 0;  // the number of examples in all blocks
+  // sums[i] is the total of all values, such as losses, that were given to Run::add(value, i).
+  std::vector<double> sums;
 
   double operator[](size_t which) const { return which < sums.size() ? sums[which] : 0; }
 };
 
-// The rows of one partition of a table (a parameter matrix, divided as TableShape::partitions
-// says), in the engine's own memory. rows[i] is the row with the key i * (number of partitions) +
-// (number of this partition). The pointers are valid until the next Run::step().
+// The rows of one partition of a table, in the engine's own memory. A *table* is a matrix of
+// parameters whose rows are numbered by *keys*, and a *partition* is one of the
+// TableShape::partitions groups into which its rows are divided. rows[i] is the row with the key
+// i * (number of partitions) + (number of this partition). The pointers are valid until the next
+// Run::step(), which ends a training step.
 class PartitionRows {
  public:
   float* operator[](size_t i) const { return base_ ? base_ + i * stride_ : scattered_[i]; }
@@ -54,15 +58,18 @@ class PartitionRows {
   std::vector<float*> scattered_;  // used if the rows are not in one array
 };
 
-// A block of Run::for_each_block(), with zero-copy access to the rows.
+// A block of Run::for_each_block(), in which the training code gets pointers to the rows instead of
+// copies.
 class Block {
  public:
-  // Its position in BlockPlan::blocks.
+  // Its position in BlockPlan::blocks. That *plan* is the list of all blocks, which the training
+  // code passes to the loop.
   uint32_t index() const { return work_.block; }
   // More about this block: its epoch, and the blocks that this worker will get next.
   const Work& work() const { return work_; }
 
-  // Gives pointers to the rows of any table, and prefetches and samples rows.
+  // Gives pointers to the rows of any table, prefetches rows, and draws random keys such as
+  // negative samples.
   Parameters& parameters() const { return parameters_; }
   // For a plan from Run::grid(), in which each block uses one partition of each of two tables: this
   // block's partition of `table`, for writing.
@@ -92,9 +99,9 @@ struct Evaluation {
   std::function<void(uint32_t part, Parameters& rows, std::span<double> sums)> evaluate;
   // Computes the metrics from the sums over all parts.
   std::function<std::vector<Metric>(std::span<const double> sums)> metrics;
-  // Optional, for the scheme "rotate", under which partitions of rows move between nodes: the
-  // partition of the first table that a part reads. The part then runs on the node that has this
-  // partition.
+  // Optional, for the synchronisation scheme "rotate", under which partitions of rows move between
+  // nodes: returns the partition that a part reads in the first declared table. The part then
+  // runs on the node that has this partition.
   std::function<Key(uint32_t part)> partition_of = {};
 };
 

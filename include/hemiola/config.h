@@ -1,6 +1,8 @@
-// How a job is to run: its synchronisation scheme, where it writes, whom it tells about its
-// progress, and for experiments which faults it suffers. Every field has a default, so `join({})`
-// is a valid job.
+// The configuration of a training job: how its workers synchronise, where it writes, how it reports
+// its progress, and which faults are injected for experiments. A program passes a Config to join(),
+// which makes this process a node of a job, or to simulate(), which runs all nodes in virtual time.
+// Both give each worker a Run, its handle on the job (run.h). A *run* is one execution of a job.
+// Every field has a default, so `join({})` is a valid job.
 #pragma once
 
 #include <cstdint>
@@ -24,8 +26,8 @@ inline constexpr const char* kResumeIfAny = "auto";
 
 // Deliberate disturbances, in real and in simulated runs.
 struct Faults {
-  double stall_chance = 0;  // the probability that a step stalls
-  double stall_seconds = 0.05;
+  double stall_chance = 0;                     // the probability that a step stalls
+  double stall_seconds = 0.05;                 // how long such a step is delayed
   std::optional<uint32_t> stalling_node = {};  // if it is not set, all nodes stall
   uint32_t throwing_node = 0;                  // the workers of this node throw an exception
   uint64_t throwing_step = 0;                  // in this step, counted from 1; 0: never
@@ -39,58 +41,64 @@ struct Faults {
 
 // The computers and the network of simulate(). All times are virtual seconds.
 struct Simulation {
+  // A node's number and a time.
   struct NodeAt {
     uint32_t node = 0;
     double at = 0;
   };
 
   // A *miniature* is a small model that stands for a large one, whose timing can thus be simulated
-  // with little memory. The network and the processors treat each of its values as several.
+  // with little memory. The network and the processors treat each of its floats as several.
   struct Miniature {
-    double dense_scale = 1;  // how many values each value of a replica or a gradient stands for
-    double row_scale = 1;    // the same for the messages of tables
-    // How many values of a replica or a gradient go into one message, and how many such messages of
-    // an averaging scheme may be under way on a link. With 0 they are as in a real run.
+    double dense_scale = 1;  // how many floats each float of a replica or a gradient stands for
+    double row_scale = 1;    // the same for the rows of parameter tables in messages
+    // How many floats of a replica or a gradient go into one message (`chunk_values`), and how many
+    // such messages may be under way on a link when replicas are averaged (`window`). With 0 they
+    // are as in a real run.
     uint32_t chunk_values = 0;
     uint32_t window = 0;
   };
 
-  double ns_per_example = 100;  // the computing time that Run::step() adds to the virtual clock
-  double latency = 50e-6;
-  double jitter = 10e-6;
+  double ns_per_example = 100;        // the virtual time that Run::step() charges for each example
+  double latency = 50e-6;             // of a message, one way
+  double jitter = 10e-6;              // a random extra latency of up to this much
   double bytes_per_second = 1.25e9;   // of each node, in each direction
   std::vector<double> speeds = {};    // by node; 0.5 is half as fast
   double spread = 0;                  // 0.1: a step takes up to 10 % more or less time
   std::vector<NodeAt> kills = {};     // these nodes fail at these times
-  std::vector<NodeAt> restarts = {};  // of nodes that were killed before
+  std::vector<NodeAt> restarts = {};  // these killed nodes start again at these times
   double power_cut_at = 0;            // all nodes fail at this time; 0: never
   // Whether the simulated job writes checkpoints. Real threads write them, so such a simulation is
-  // not reproducible unless sync.strict is set.
+  // not reproducible unless the setting sync.strict, which demands bit-identical results, is set.
   bool checkpoints = false;
 
   // The processor time that a node needs to send or receive a message, and for each of its bytes.
-  // The default of the latter depends on the scheme.
+  // The default of the latter depends on Config::scheme.
   double seconds_per_message = 1e-6;
   std::optional<double> ns_per_byte = {};
-  // The least time to pass a call from a worker to the thread that communicates, or back.
+  // The least time to pass a worker's request to its node's communication thread, or the answer
+  // back.
   double hand_over_seconds = 1e-6;
   Miniature miniature = {};
   // Gets the size of every message that a node sends. It must not use the Run.
   std::function<void(uint64_t bytes)> on_message = {};
 };
 
-// For an application that has job files or a command line of its own, as `hemiola train` does.
+// For an application that reads its own configuration files or command line, such as
+// `hemiola train`, which trains the built-in models.
 struct Frontend {
-  // All settings of the engine, already parsed. The fields of Config from `name` to `settings` are
-  // then not used.
+  // All of Hemiola's own settings, already parsed. The fields of Config from `name` to `settings`
+  // are then not used.
   EngineSettings settings;
   // Which node of the job this process is and where it meets the others, if an external launcher
   // such as Slurm has started it; see find_place() in launch.h.
   std::optional<LaunchPlace> place = {};
   uint32_t epochs = 0;  // planned epochs, for messages; 0: unknown
-  // Throws Error if the job must not start from this checkpoint or saved model.
+  // Throws Error if the job must not start from the checkpoint or saved model that the Manifest
+  // describes.
   std::function<void(const Manifest&)> check_resume = {};
-  // Called before any node trains, in the one process that has chosen the run's folder.
+  // Called before any node trains, in the one process that has chosen the run's folder (see
+  // Config::folder). `resumes` says whether the run starts from a checkpoint or saved model.
   std::function<void(const std::string& folder, bool resumes)> on_folder = {};
 };
 
@@ -101,15 +109,15 @@ struct Config {
   // How the workers synchronise. Under "shared" the threads of one process share the model. Under
   // "ssp(3)" (stale synchronous parallel) a worker may be 3 steps ahead of the slowest.
   std::string scheme = {};  // the default is "shared" on one node and "ssp(3)" on more
-  uint64_t seed = 1;        // of initial values and of the order of the blocks of data
+  uint64_t seed = 1;        // of initial values and of the order in which the data are assigned
   // "key=value" for any setting of job.*, sync.*, cluster.* and checkpoint.* that `hemiola options
   // --all` lists. They override the fields above, and are in turn overridden by settings on the
-  // command line of `hemiola run`.
+  // command line of `hemiola run`, the launcher that starts a program once for each node.
   std::vector<std::string> settings = {};
 
-  // The run's folder, which gets summary.json, metrics.jsonl, checkpoints/ and model/. The default
-  // is runs/NAME/N with the next free number. Under `hemiola run`, that command's --out and
-  // --resume take the place of this field and the next.
+  // The run's folder, which gets summary.json (the run's results), metrics.jsonl, checkpoints/ and
+  // model/. The default is runs/NAME/N, with the job's name and the next free number. Under
+  // `hemiola run`, that command's --out and --resume take the place of this field and the next.
   std::string folder = {};
   // The folder of a run, a checkpoint or a saved model to continue from. If it is unset, the job
   // starts from the beginning. An empty string means the newest run of this job; see also
@@ -122,15 +130,15 @@ struct Config {
   // it.
   std::function<std::string()> fetch_checkpoint = {};
   bool writes_files = true;  // false: the run has no folder at all
-  bool saves_model = true;   // whether Run::finish() saves the tables
+  bool saves_model = true;   // whether Run::finish() saves the model's parameters
 
   Output output = {};  // what is printed
-  // Gets every event of this node. It is called from any thread, one call at a time, and must
-  // neither throw nor use the Run.
+  // Gets every event of this node, such as a finished epoch or a lost node (events.h). It is called
+  // from any thread, one call at a time, and must neither throw nor use the Run.
   EventListener listener = {};
 
-  // Ends the job gracefully at its next collective operation (see run.h), with a checkpoint and a
-  // summary.
+  // Ends the job gracefully at its next collective operation (a call that all workers make
+  // together; see run.h), after writing a checkpoint and summary.json.
   std::stop_token stop = {};
   // Ends this node at once. Nothing more is saved.
   std::stop_token cancel = {};

@@ -1,5 +1,7 @@
-// The settings that tell the engine how the nodes of a job work together: the sections [job],
-// [sync], [cluster] and [checkpoint]. They say nothing about a model or its data.
+// The settings that tell the engine (the Hemiola library) how the nodes of a job work together: the
+// sections [job], [sync], [cluster] and [checkpoint] of a job's configuration. They say nothing
+// about a model or its data. The engine keeps a model in *tables*, which are matrices of
+// parameters, and the *scheme* (sync.scheme) is the method by which the workers synchronise them.
 //
 // Users write settings as text and leave most of them out. EngineSettings checks what was written,
 // chooses the rest, and refuses combinations that contradict each other. A training program without
@@ -43,9 +45,11 @@ struct Workload {
   std::string name = "this program";  // the subject of error messages
   bool can_average = true;            // the mean of two trained copies (replicas) is a useful model
   bool is_dense = false;              // every step changes all parameters
-  bool has_partitions = false;        // each block of data needs only a few partitions of the rows
-  bool needs_exact_sums = false;      // no update may be lost or rounded, as for counts
-  bool replicas_fit = true;           // a node has the memory for whole replicas of the model
+  // Each block (part) of the training data needs only a few partitions (groups) of the tables'
+  // rows, as in matrix factorisation.
+  bool has_partitions = false;
+  bool needs_exact_sums = false;  // no update may be lost or rounded, as for counts
+  bool replicas_fit = true;       // a node has the memory for whole replicas of the model
 };
 
 // A value type: a copy shares nothing with the original. All functions that check settings throw
@@ -58,16 +62,17 @@ class EngineSettings {
   ~EngineSettings();
 
   // Returns the complete settings for a user's program. If a key occurs twice, the later entry
-  // wins. The default scheme is "shared" for one node. For more it is "ssp(3)": stale synchronous
-  // parallel, with rows that are at most 3 steps stale. Threads do not overwrite each other's
-  // updates to tables, unless the scheme is "rotate". Unknown keys and settings without effect are
-  // refused.
+  // wins. The default scheme is "shared" for one node, whose workers then update the same rows in
+  // memory. For more it is "ssp(3)": stale synchronous parallel, with rows that are at most 3 steps
+  // stale. Threads do not overwrite each other's updates to tables, unless the scheme is "rotate",
+  // which moves partitions to the node that works on them and does not lock rows.
+  // Unknown keys and settings without effect are refused.
   static EngineSettings parse(const std::vector<NamedSetting>& written);
 
   // The four steps for an application with settings of its own, in this order.
-  // Adds the engine's settings to `all`, which then points into this object.
+  // Adds the engine's settings to the list `all`, which then holds pointers into this object.
   void declare(Settings& all);
-  // Sets every written setting that `all` has, and records them in named().
+  // Assigns the values in `written` to those settings that `all` has, and records them in named().
   void apply(const WrittenSettings& written, Settings& all);
   // Chooses the scheme, the placement (which nodes hold and cache each row) and whatever else the
   // user left open.
@@ -75,7 +80,7 @@ class EngineSettings {
   // Records the final value of every setting of `all` in values().
   void record_values(Settings& all);
 
-  const std::string& name() const;
+  const std::string& name() const;  // of the job
   uint64_t seed() const;
   uint32_t nodes() const;      // when the job starts
   uint32_t workers() const;    // threads on each node
@@ -86,13 +91,17 @@ class EngineSettings {
   bool has_external_store() const;
 
   // The following functions describe the scheme. REQUIRES: complete() has been called.
-  std::string scheme() const;        // "ssp(3)"
-  bool shares_memory() const;        // "shared": one node, whose workers update the same rows
-  bool averages() const;             // the scheme combines whole replicas instead of rows
-  bool merges() const;               // "merge": one replica per node, whose changes are merged
-  bool has_outer_optimizer() const;  // "outer(H)" or "diloco"
-  bool rotates() const;              // partitions of rows move to the node that works on them
-  bool strict() const;               // two runs give the same result bit by bit
+  std::string scheme() const;  // "ssp(3)"
+  bool shares_memory() const;  // "shared": one node, whose workers update the same rows
+  bool averages() const;       // workers average whole replicas instead of sharing tables
+  // "merge": each node trains one replica, and the nodes periodically combine their changes with
+  // weights between those of a sum and a mean.
+  bool merges() const;
+  // "outer(H)" or "diloco": after every H local steps, an optimiser with momentum applies the
+  // replicas' mean change.
+  bool has_outer_optimizer() const;
+  bool rotates() const;  // partitions of rows move to the node that works on them
+  bool strict() const;   // sync.strict: two runs give the same result bit by bit
   // The memory that each node needs for its replicas of a model; 0 unless averages().
   uint64_t replica_bytes(uint64_t model_bytes) const;
 
@@ -102,8 +111,8 @@ class EngineSettings {
   // Whether the user has written this setting.
   bool has_named(std::string_view key) const;
   // Whether the text of a setting in the metadata of a checkpoint or saved model (`stored`) means
-  // the same as its text in this job (`now`). Earlier versions stored "auto" for defaults, and
-  // numbers with more digits.
+  // the same as its text in this job (`now`). Earlier versions of Hemiola stored "auto" for
+  // defaults, and numbers with more digits.
   bool same_value(std::string_view key, const std::string& stored, const std::string& now) const;
   // What the user has written, with old names of settings replaced by the current ones. It is
   // enough to rebuild these settings.

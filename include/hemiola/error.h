@@ -2,8 +2,8 @@
 //
 // A person needs to know what is wrong, where, and what would be right. A program needs to know
 // whether to try again, and must not break when a message is reworded. An Error therefore has a
-// sentence for people and a code for programs. When a worker's Error ends a job, its code reaches
-// all nodes.
+// sentence for people and a code for programs. When a worker's Error ends a training job, its code
+// reaches all nodes.
 //
 //   try {
 //     train();
@@ -21,25 +21,26 @@
 namespace hemiola {
 
 enum class ErrorCode : uint8_t {
-  invalid_input,  // a setting, a file or a call is wrong, so repeating the job will not help
-  incompatible,   // the checkpoint or model to continue from does not fit the job's tables
+  invalid_input,  // a setting, a file or an API call is wrong, so a retry will not help
+  incompatible,   // the checkpoint or model to resume from does not fit the job's parameters
   interrupted,    // the job was asked to stop; what was done until then is saved
   diverged,       // the loss or a parameter is not a finite number
   disk_full,      // results cannot be written; a later attempt may find room
   unavailable,    // something that the job needs does not answer; a later attempt may succeed
   other_job,      // the node that this one connected to belongs to another job
   cut_off,        // this node cannot reach enough of the others to continue
-  state_lost,     // no surviving node has the job's state
-  rows_lost,      // rows of a table were lost together with all their backup copies
+  state_lost,     // no surviving node has the job's state, such as its model
+  rows_lost,      // rows of a parameter matrix were lost together with all their backups
   removed,        // the others continue without this node, because it did not answer
-  left,           // this node has left on request, and the others continue
+  left,           // this node has left the job because it was asked to; the others continue
   job_over,       // this process joined too late: the job had finished
-  job_failed,     // another node or worker has failed the job
-  out_of_memory,  // the model does not fit into the nodes; the job needs more of them
+  job_failed,     // an error on another node or worker has ended the job
+  out_of_memory,  // the model does not fit into the nodes' memory; the job needs more nodes
 };
 inline constexpr ErrorCode kLastErrorCode = ErrorCode::out_of_memory;
 
-// The enumerator's name, such as "disk_full". Event files and Python use these names.
+// The enumerator's name, such as "disk_full". The JSON log of a job's events and the Python API use
+// these names.
 std::string_view to_string(ErrorCode code);
 
 // The exit status of a process whose job has ended for this reason:

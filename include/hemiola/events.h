@@ -1,4 +1,5 @@
-// Typed events: how a run tells the outside world what it is doing.
+// Typed events: how a *run* (one execution of a training job) tells the outside world what it is
+// doing.
 //
 // A terminal, a notebook, a test and a dashboard all want to follow a run. If they read its printed
 // text, every change of wording would break them. A run therefore emits events to one EventStream,
@@ -33,7 +34,7 @@
 
 namespace hemiola {
 
-struct Summary;  // the content of summary.json
+struct Summary;  // the run's final results, which are also written to summary.json
 
 // The result of one pass over the training data.
 struct EpochRecord {
@@ -42,10 +43,10 @@ struct EpochRecord {
   double elapsed = 0;  // seconds since training began, including evaluations
   // The mean over the epoch's examples, each taken when it was trained on. 0 if there is no loss.
   double loss = 0;
-  uint64_t samples = 0;
+  uint64_t samples = 0;         // the number of examples trained on
   std::vector<Metric> metrics;  // empty if this epoch was not evaluated
-  // Under schemes that average replicas of the model: their root mean square distance from their
-  // mean, relative to the mean's norm.
+  // Set if the workers train replicas of the model and average them: the replicas' root mean square
+  // distance from their mean, relative to the mean's norm.
   std::optional<double> spread = std::nullopt;
 };
 
@@ -57,17 +58,18 @@ struct LiveState {
   double loss = 0;                // the mean so far on the reporting worker; 0 if there is none
   double samples_per_second = 0;  // of the whole job
   uint32_t nodes = 1;
-  double staleness = 0;     // the mean age of the rows that were read, in steps
+  // The mean number of steps by which the parameters that workers have read were out of date.
+  double staleness = 0;
   double seconds_left = 0;  // an estimate; 0 if unknown
 };
 
 // Training begins.
 struct RunStarted {
-  std::string folder;        // the run's folder; empty if it has none
+  std::string folder;        // where the run writes its results; empty if nowhere
   std::string resumed_from;  // a checkpoint; empty if the run starts from the beginning
   uint32_t nodes = 1;
   uint32_t workers = 1;  // in the whole job
-  std::string scheme;    // how the workers synchronise, such as "ssp(3)"
+  std::string scheme;    // how the workers synchronise, such as "ssp(3)" (SSP with a bound of 3)
 };
 
 // Emitted up to five times a second during training.
@@ -80,7 +82,8 @@ struct EpochFinished {
   uint32_t epochs = 0;  // planned; 0 if the number is not known in advance
 };
 
-// The leader's program has called Run::plot().
+// The training program on the leader has called Run::plot(), which adds points to the learning
+// curves in the run's performance report.
 struct MetricsPlotted {
   std::vector<Metric> metrics;
 };
@@ -131,7 +134,7 @@ struct WaitingForDiskSpace {
 // Every node has spent most of the run so far waiting for messages. It is emitted at most once.
 struct CommunicationBound {
   double share = 0;           // of the time, on the node that has waited least
-  std::string scheme_to_try;  // one that communicates less; empty if there is none
+  std::string scheme_to_try;  // a way to synchronise that sends less; empty if there is none
   std::string advice;         // for people
 };
 
@@ -148,12 +151,14 @@ struct TrialFinished {
   bool best = false;                  // no earlier trial was as good
 };
 
-// The run's report is on disk. RunFinished follows, unless the run has failed.
+// The run's performance report, an HTML page, is on disk. RunFinished follows, unless the run has
+// failed.
 struct ReportWritten {
   std::string path;
-  std::string cause;             // what has limited the run: a name of record::Bottleneck
-  std::optional<uint32_t> node;  // if a single one is to blame
-  // For people: the report's first sentence, and those about nodes that failed, left or joined.
+  std::string cause;             // the bottleneck, such as "slow_link" (record::Bottleneck)
+  std::optional<uint32_t> node;  // the node that has caused it, if a single one has
+  // For people. `verdict` is the report's first sentence, which says what has limited the run's
+  // speed, and `incidents` are its sentences about nodes that failed, left or joined.
   std::string verdict;
   std::vector<std::string> incidents;
 };
@@ -165,7 +170,9 @@ struct RunFinished {
   uint32_t epochs = 0;       // complete ones
   uint64_t samples = 0;
   double seconds = 0;
-  double loss = 0;              // of the model that was kept; 0 if there is none
+  // The loss of the model that the run delivers, which is that of its last or of its best epoch; 0
+  // if there is no loss.
+  double loss = 0;
   std::vector<Metric> metrics;  // of that model
   uint32_t nodes_lost = 0;
   std::shared_ptr<const Summary> summary;  // may be null
@@ -235,7 +242,8 @@ class EventStream {
   // Whether a listener has use for a Progress event, and the last one is at least 200 ms old. This
   // costs one reading of the clock, so a training loop may ask after every step.
   bool wants_progress() const;
-  // Makes it want Progress events even without such a listener, for the record of the run.
+  // Makes it want Progress events even without such a listener, because they also go into the
+  // measurements from which the performance report is made.
   void follow_progress() { follows_progress_ = true; }
 
  private:

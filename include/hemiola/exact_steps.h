@@ -2,9 +2,10 @@
 // there are, how fast they are, or which of them fail.
 //
 // Every worker has the whole model and its optimizer in its own memory. The batch of a step is cut
-// into micro-batches, which the workers take on demand. The engine adds up their gradients in
-// fixed point, so that the order does not matter, and gives every worker the same mean. Each worker
-// then applies the same update:
+// into micro-batches, which the workers take on demand. Hemiola's runtime, the *engine*, adds up
+// their gradients in fixed point, so that the order does not matter, and gives every worker the
+// same mean. Each worker then applies the same update. Here `run` is the worker's handle on the job
+// (run.h):
 //
 //   ExactSteps exact = run.exact_steps({.tensors = {{"weights", weights.size()}},
 //                                       .save = save_weights, .load = load_weights});
@@ -22,15 +23,17 @@
 // step and micro-batch, because it may be computed more than once, and by any worker. Exactly one
 // of these computations counts.
 //
-// A process that joins a running job, or resumes from a checkpoint, catches up as run.h describes,
-// and steps() jumps to the job's current step. The process may first have to run the end of the
-// previous step, with an outdated model and gradients of zero. This has no effect, because
-// ExactModel::load then overwrites the model, at the same point in the program at which another
-// worker saved it.
+// A process that joins a running job, or resumes from a checkpoint, *catches up*: it runs the
+// program from the top, but skips what the job has already done (run.h), and steps() jumps to the
+// job's current step. The process may first have to run the end of the previous step, with an
+// outdated model and gradients of zero. This has no effect, because ExactModel::load then
+// overwrites the model, at the same point in the program at which another worker saved it.
 //
-// Under an averaging scheme such as "diloco" or "gossip", the same loops take *local steps*, which
-// need no message from other workers. A worker then updates its model with the gradient of its own
-// micro-batches, if it has had any, and the scheme averages the models between the steps:
+// The setting sync.scheme can instead select an *averaging scheme*, under which the workers train
+// their models separately and average them from time to time. Examples are "diloco" (local SGD with
+// an outer optimizer) and "gossip". The same loops then take *local steps*, which need no message
+// from other workers. A worker then updates its model with the gradient of its own micro-batches,
+// if it has had any, and the scheme averages the models between the steps:
 //
 //   for (uint64_t step : exact.steps(steps_per_epoch)) {
 //     for (uint32_t micro_batch : exact.micro_batches(32)) {
@@ -42,10 +45,10 @@
 //
 // Every worker still goes through every step, so a schedule of the learning rate follows the whole
 // job. The models become their exact mean when the loop of steps ends, and in every collective
-// operation other than sum().
+// operation (a call that all workers make together, such as Run::barrier()) other than Run::sum().
 //
-// docs/protocols/exact-steps.md and local-steps.md explain the protocols. Thread safety: as for
-// Run.
+// docs/protocols/exact-steps.md and local-steps.md explain the protocols. Thread safety: like a
+// Run, an ExactSteps belongs to one thread.
 #pragma once
 
 #include <cstddef>
@@ -77,10 +80,13 @@ enum class SumPrecision : uint8_t {
   float32,  // needs two thirds of the traffic and memory, but the last bits depend on timing
 };
 
-// The part of a model that is averaged under an averaging scheme. It is used like Run::replica(),
-// but need not start equal in all workers.
+// The part of a model that is averaged under an averaging scheme. The program trains in `values`,
+// and the engine averages them between steps. Unlike the values given to Run::replica(), they need
+// not start equal in all workers.
 struct AveragedValues {
   std::span<float> values;
+  // How many values at the end of `values` are not trained, such as the running variance of batch
+  // normalisation. They are averaged only in collective operations.
   size_t statistics = 0;
   // Optional, for a model that is kept elsewhere, such as on a GPU: the first is called before the
   // engine uses `values`, and the second when it may have changed them.
@@ -95,7 +101,8 @@ struct ExactModel {
   std::vector<SummedTensor> tensors;
 
   // Returns the state as one sequence of bytes, in parts so that large tensors need not be copied.
-  // The parts must stay valid and unchanged until the call of the engine that asked for them ends.
+  // The parts must stay valid and unchanged until the program's call into the engine, during which
+  // `save` was called, returns.
   std::function<std::vector<std::span<const std::byte>>()> save;
   // Replaces the state by what `save` has returned in another worker, or for a checkpoint.
   std::function<void(std::span<const std::byte>)> load;
@@ -110,7 +117,7 @@ struct ExactModel {
   std::string identity = {};
   std::string state_file = "state.bin";  // the file of a checkpoint that has the bytes of `save`
 
-  AveragedValues averaged = {};  // needed if Run::averages()
+  AveragedValues averaged = {};  // needed under an averaging scheme (Run::averages())
 };
 
 // What one micro-batch adds to a step.
@@ -119,15 +126,17 @@ struct Contribution {
   // A local step ignores them.
   std::vector<std::span<const float>> tensors;
   uint64_t examples = 0;
-  // The weight in the mean, for example the number of tokens. A negative one stands for `examples`.
+  // The weight in the mean, for example the number of tokens. If it is negative, `examples` is used
+  // as the weight.
   double weight = -1;
   // Any numbers, such as the loss. StepTotals has their weighted means. The first one is reported
   // as the training loss.
   std::vector<double> values = {};
 };
 
-// The totals over all micro-batches of a step. `values` are weighted means. Those of a local step
-// are over this worker's micro-batches; if it has had none, `values` stay those of its last step.
+// The totals over all micro-batches of a step. `values` are weighted means. The totals of a local
+// step are over this worker's micro-batches; if it has had none, `values` stay those of its last
+// step.
 struct StepTotals {
   uint64_t examples = 0;
   double weight = 0;
@@ -146,7 +155,7 @@ class ExactSteps {
   explicit ExactSteps(runtime::StepLoops& loops) : loops_(&loops) {}
 
   // Loops over the steps 0 to count - 1. A process that is catching up starts at the job's current
-  // step. It may be used inside or outside of Run::epochs(), and its body may call collective
+  // step. The loop may be used inside or outside of Run::epochs(), and its body may call collective
   // operations. All workers may leave it together with `break`. Between two steps the job may write
   // a checkpoint, or stop on request.
   Loop<uint64_t> steps(uint64_t count);
@@ -171,8 +180,8 @@ class ExactSteps {
   std::span<const UpcomingMicroBatch> upcoming() const;
   // The number of steps that the job has committed, over all loops.
   uint64_t steps_done() const;
-  // The number of loops of steps() that the job has begun before the current one. It is the same in
-  // all workers, so it can seed the order of the data.
+  // The number of loops over steps() that the job has begun before the current one. It is the same
+  // in all workers, so it can seed the order of the data.
   uint32_t loop_number() const;
   // False in a new process until its state has been loaded. What it computes until then has no
   // effect, so it may skip that, and should neither print nor write files.

@@ -42,7 +42,7 @@ class FileExchange {
 
   // Copies a file from the first peer that has it. The file appears at `path` complete or not at
   // all. Throws Error with ErrorCode::unavailable if no peer can send it, DiskError if it cannot be
-  // written, and JobEnded if the job is over.
+  // written, and the exception JobEnded if the job is over.
   virtual void fetch(const std::string& name, const std::string& path) = 0;
 
   // Like fetch(), but returns the content. Use it for small files.

@@ -1,9 +1,10 @@
 // Starting the processes of a job, and finding out how this process was started.
 //
 // A job on several nodes needs somebody to start one process per node, to tell each process where
-// the others are, to replace processes that fail, and to leave none behind. Hemiola's supervisor
-// does this for any command, on this machine or over ssh. `hemiola train` and `hemiola run` are
-// both calls of launch():
+// the others are, to replace processes that fail, and to leave none behind. Hemiola's *supervisor*,
+// the process that calls launch(), does this for any command, on this machine or over ssh. The
+// commands `hemiola train` (for a built-in model) and `hemiola run` (for a user's program) both
+// call it:
 //
 //   LaunchOptions options{.command = {"./mine", "ratings.tsv"}, .program = "/usr/bin/hemiola"};
 //   return launch(config, options);
@@ -11,8 +12,8 @@
 // A job can also be started by an external launcher such as srun, mpirun, torchrun or Kubernetes.
 // Each process then reads its rank from the environment with find_place().
 //
-// A training program needs nothing from this header, because joining a job handles both cases. It
-// is for programs that offer a command line like that of `hemiola`.
+// A training program needs nothing from this header, because hemiola::join() in run.h handles both
+// ways of being started. It is for programs that offer a command line like that of `hemiola`.
 #pragma once
 
 #include <cstdint>
@@ -49,7 +50,8 @@ struct LaunchOptions {
 // temporary folder is left behind. Throws Error. REQUIRES: this process has no other thread.
 int launch(const Config& config, const LaunchOptions& options);
 
-// The supervisor starts LaunchOptions::program with two hidden commands, which must call these.
+// The supervisor starts LaunchOptions::program with two subcommands that are not meant for users.
+// The program must implement them by calling the following functions.
 //
 // `PROGRAM membership-store PATH` serves the job's membership on a Unix socket until it is killed.
 [[noreturn]] void serve_membership_store(const std::string& path);
@@ -72,15 +74,17 @@ struct ControlResponse {
   std::string text;  // complete lines for the user
 };
 
-// Sends the request to the supervisor of the newest run that is alive in `folder`, which is either
-// the folder of a run or that of all runs of a job (runs/NAME). Returns nothing if no such run is
-// supervised on this machine. Throws Error if the supervisor does not answer.
+// Sends the request to the supervisor of the newest run (execution of a job) that is still running
+// in `folder`. That is either the output folder of one run, or runs/NAME, which contains those of
+// all runs of the job NAME. Returns nothing if no such run is supervised on this machine. Throws
+// Error if the supervisor does not answer.
 std::optional<ControlResponse> ask_running_job(const std::string& folder,
                                                const ControlRequest& request);
 
 // ---- In a process that Hemiola's supervisor has started
 
-// Both functions throw Error if the supervisor's message cannot be read.
+// Both functions throw Error if the message with which the supervisor configures this process
+// cannot be read.
 bool has_supervisor();
 // The settings that the supervisor was given. Empty if there is no supervisor.
 const std::vector<NamedSetting>& launcher_settings();
@@ -96,17 +100,18 @@ Environment environment();
 struct LaunchPlace {
   std::string launcher;  // its name, for messages
   uint32_t rank = 0;
-  uint32_t size = 1;
+  uint32_t size = 1;        // the number of nodes with which the job starts
   uint32_t local_rank = 0;  // among the nodes on this host
   std::string rendezvous;   // "tcp:host:port" of rank 0; empty when size is 1
   bool later = false;       // it is not one of the first `size` nodes, but joins a running job
 };
 
-// The user's settings. They supply what a launcher does not say, and must not contradict it.
+// The user's settings, whose names are in the comments. They supply what a launcher does not say,
+// and must not contradict it.
 struct LaunchHints {
   std::optional<uint32_t> size;  // cluster.nodes
   std::string rendezvous;        // cluster.rendezvous, which overrides the launcher's address
-  uint16_t port = 29400;         // used if neither the launcher nor a job id determines a port
+  uint16_t port = 29400;         // used if the launcher gives no port, and no job id to derive one
   uint32_t max_nodes = 0;        // cluster.max_nodes: ranks below it may join later
 };
 

@@ -1,6 +1,7 @@
-// The type of the loops that Run, a worker's handle on its training job (run.h), offers, such as
-// epochs() and blocks(). Each iteration asks the job what this worker is to do next, so the values
-// are not known in advance.
+// Loop is the range that Run::epochs(), Run::blocks() and similar methods return. A Run (run.h) is
+// a worker's handle on its training job, and blocks are the parts of the training data that the job
+// assigns to workers. Each iteration asks the job what this worker is to do next, so the values are
+// not known in advance.
 #pragma once
 
 #include <functional>
@@ -22,7 +23,8 @@ class [[nodiscard]] Loop {
     std::optional<T> value;
   };
 
-  // `next` returns the next value, or nothing at the end. `leave` is called on destruction.
+  // `next` returns the next value, or nothing at the end. `leave` is called on destruction, whether
+  // or not the loop has reached its end.
   explicit Loop(std::function<std::optional<T>()> next, std::function<void()> leave = {})
       : next_(std::move(next)), leave_(std::move(leave)) {}
   Loop(const Loop&) = delete;

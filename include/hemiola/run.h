@@ -1,11 +1,12 @@
 // Run: one worker's handle on a distributed training job. Everything that your training program
-// does with Hemiola goes through it, and the built-in models use nothing else.
+// does with Hemiola goes through it, and the built-in models use nothing else. Below, the *engine*
+// is the Hemiola library, and a *run* is one execution of a job.
 //
 // A job consists of nodes (processes), each with one or more workers (training threads). The model
-// is kept in tables of rows that all workers share, and the data are cut into blocks that are
-// assigned to workers on demand. The *scheme* says how workers synchronise; "ssp(3)" below is stale
-// synchronous parallel with a bound of 3 steps. All workers run the same program. They may differ
-// in speed, fail, and join at any time:
+// is kept in tables that all workers share, which are matrices whose rows are addressed by integer
+// keys. The data are cut into blocks that are assigned to workers on demand. The *scheme* says how
+// workers synchronise; "ssp(3)" below is stale synchronous parallel with a bound of 3 steps. All
+// workers run the same program. They may differ in speed, fail, and join at any time:
 //
 //   Run run = hemiola::join({.scheme = "ssp(3)"});
 //   Table items = run.table("items", {.rows = 1000, .dim = 64, .init = normal(0.1)});
@@ -20,10 +21,10 @@
 //   }
 //   run.finish();
 //
-// There are two levels of access to the tables. At the *copying level*, Table::pull() and push()
-// copy rows, and are never aborted. At the *zero-copy level*, for_each_block() gives pointers into
-// the engine's memory. In return, a block is aborted and repeated if the membership changes while
-// it runs, that is, if a node fails, leaves or joins.
+// There are two levels of access to the tables. At the *copying level*, Table::pull() returns
+// copies of rows and push() sends updates, and neither is ever aborted. At the *zero-copy level*,
+// for_each_block() gives pointers into the engine's memory. In return, a block is aborted and
+// repeated if the membership changes while it runs, that is, if a node fails, leaves or joins.
 //
 // *Collective operations* are the loops over blocks, evaluate(), sum(), barrier(), once(),
 // count_rows(), owned_keys(), checkpoint(), save() and finish(). All workers must call them in the
@@ -98,10 +99,13 @@ class Run {
   // operation all copies are their exact mean. It must start equal in all workers, and its memory
   // must stay valid until finish().
   //
-  // Averaging schemes other than "merge" work directly on this memory while the program is in a
-  // call. They then apply only to the replicas, and the program's tables are on the parameter
-  // server under "async". The last `statistics` values are not trained, as the running variance of
-  // batch normalisation is not, and these schemes average them only in collective operations.
+  // The schemes that average replicas work directly on this memory while the program is in a call
+  // to Hemiola. The exception is "merge", under which each node trains a copy of all tables and the
+  // nodes combine their changes. The schemes that work on this memory apply only to the replicas,
+  // and the program's tables are on the parameter server under the scheme "async", in which workers
+  // do not wait for each other. The last `statistics` values are not trained (an example is the
+  // running variance of batch normalisation), and these schemes average them only in collective
+  // operations.
   void replica(const std::string& name, std::span<float> values, size_t statistics = 0);
   // Declares a model that is trained in exact steps: synchronous steps whose result does not depend
   // on the number of workers or on failures (exact_steps.h). Such a program has no tables and no
@@ -124,7 +128,8 @@ class Run {
   // `action` may be called from another thread than the program's, and must be safe to repeat.
   // Hooks do not run under the schemes that average replicas.
   void hook(Hook::When when, uint32_t rounds, std::function<void(const Hook&, Parameters&)> action);
-  // Tells the engine about the model and the data; see Description.
+  // Tells the engine facts about the model and the data, such as the kind of model, which it saves
+  // with checkpoints and uses in reports (description.h).
   void describe(Description description);
 
   // Registers a variable that outlives an iteration of epochs() or commit(). It must have the same
@@ -141,6 +146,8 @@ class Run {
   // The calls of Table for several tables at once. Their requests to a node travel together, so a
   // pull waits for one round trip and not for one per table. No table may occur twice, and the
   // results are in the order of the tables. If a part of a push is invalid, nothing is pushed.
+  // lookup() is like pull(), but never creates a row for an unknown key. prefetch() is a hint that
+  // the rows will be pulled in `steps` steps.
   //
   //   const std::vector<Pulled> rows = run.pull({{users, user_ids}, {items, item_ids}});
   //   run.push({{users, user_ids, user_gradients}, {items, item_ids, item_gradients}});
@@ -169,28 +176,31 @@ class Run {
   // Loops over blocks.
 
   // This worker's share of the examples 0 to count - 1, in blocks of `size`. Faster workers get
-  // more blocks. The loop ends when all blocks are done; it must not be left earlier. The
-  // purpose only decides how the run's report counts the time.
+  // more blocks. The loop ends when all blocks are done; it must not be left earlier. `purpose`
+  // only decides whether the run's report, an HTML page of performance measurements, counts the
+  // time as training or as evaluation.
   Loop<Examples> blocks(size_t count, size_t size, Purpose purpose = Purpose::training);
   // Calls `body` for this worker's share of the blocks that `plan` lists, with zero-copy access to
-  // the rows. A change of the membership aborts `body` with an exception, which it must let pass.
-  // Every block whose updates could still be lost in a node's failure is then repeated, possibly by
-  // another worker.
+  // the rows. A change of the membership aborts `body` with an exception, which it must let
+  // propagate. Every block whose updates could still be lost in a node's failure is then repeated,
+  // possibly by another worker.
   //
   // To save time, an evaluate() or an end of the epoch that directly follows this call does not
-  // synchronise the tables again. If the program pushes or steps in between, it must therefore call
-  // barrier() afterwards, or they throw Error.
+  // synchronise the tables again. A program that pushes or steps in between must therefore call
+  // barrier() afterwards. Otherwise evaluate() or the end of the epoch throws Error.
   Totals for_each_block(const BlockPlan& plan, const std::function<void(Block&)>& body);
   // A plan for data in which every example touches one row of each of two partitioned tables, as a
   // rating touches a user and an item. `rows` and `columns` must be the first and the second table
-  // that the program has declared, both with TableShape::partitions.
+  // that the program has declared, both divided into partitions (groups of rows) by
+  // TableShape::partitions.
   //
   // The plan has one block for each pair of partitions. If `columns` has P partitions, the block
   // with the index b = i * P + j stands for the examples that touch partition i of `rows` and
   // partition j of `columns`, and examples[b] says how many there are. The scheduler avoids running
   // two blocks of the same partition at once, so that workers do not update the same parameters.
-  // `rows` should be the larger table, because under the scheme "rotate" (as in DSGD) its
-  // partitions stay in place while those of `columns` move between the nodes.
+  // `rows` should be the larger table, because under the scheme "rotate" (as in distributed SGD for
+  // matrix factorisation) its partitions stay in place while those of `columns` move between the
+  // nodes.
   BlockPlan grid(const Table& rows, const Table& columns, std::span<const uint32_t> examples) const;
   // Inside a block: adds `value` to the loop's sum number `which`, for example to the loss. After
   // the loop, totals()[which] has that sum over the blocks of all workers.
@@ -230,7 +240,8 @@ class Run {
   // model, so calling it after each improvement keeps the best. If the disk fails, training
   // continues, and finish() saves the final model instead.
   void save();
-  // Waits for all workers, checks that the model is finite, and saves it with summary.json.
+  // Waits for all workers, checks that the model is finite, and saves it together with
+  // summary.json, the file with the run's results.
   Result finish();
   // Ends this worker's part in the job with a failure, and tells the other nodes what `error` says.
   // An Error fails the whole job. After any other exception only this node leaves, if the others
@@ -239,19 +250,21 @@ class Run {
 
   // Reporting.
 
-  // Adds metrics to the record of the current epoch; the name "loss" sets its training loss. All
-  // workers must log the same. After the last epoch this adds to the result in summary.json, and in
-  // a program without epochs() each call makes a record of its own.
+  // Adds metrics to the record (the list of results) of the current epoch; the name "loss" sets its
+  // training loss. All workers must log the same. After the last epoch this adds to the result in
+  // summary.json, and in a program without epochs() each call makes a record of its own.
   void log(const std::vector<Metric>& metrics);
   // Adds points to the learning curves in the run's report, and to nothing else. It may be called
   // at any time, even in every step, and by any of the workers. Only the leader's values count.
   void plot(const std::vector<Metric>& metrics);
   // The records so far, with that of the current epoch at the end.
   std::span<const EpochRecord> history() const;
-  // For messages of the program, which then reach the same listeners as the engine's.
+  // The stream of the run's events. Messages that the program writes to it reach the same
+  // listeners, such as the terminal output, as those of the engine.
   EventStream& events();
 
-  // Whether the scheme, which a launcher may have set, is one that averages replicas.
+  // Whether the scheme, which the command that launched the job may have set, is one that averages
+  // replicas.
   bool averages() const;
   // The number of workers on all nodes that this run was launched with. It does not change when
   // nodes fail, leave or join.
@@ -269,8 +282,9 @@ class Run {
   bool is_leader();
   // This node's time in seconds, from an arbitrary origin. In simulate() it is the virtual time.
   double now();
-  // In simulate(), lets this worker compute for so many virtual seconds, in addition to
-  // Simulation::ns_per_example. In a real run it does nothing.
+  // In simulate(), lets this worker compute for so many virtual seconds, in addition to the time
+  // that step() charges for each example (Simulation::ns_per_example). In a real run it does
+  // nothing.
   void spend(double seconds);
 
  private:
@@ -290,8 +304,8 @@ Run join(const Config& config = {});
 struct Preparation {
   std::string resumed_from;             // the folder of the checkpoint; empty: none, or not known
   std::shared_ptr<FileExchange> files;  // copies files between nodes; null in a one-node job
-  std::shared_ptr<EventStream> events;
-  bool first_node = true;       // whether this is node 0 at the start of the job
+  std::shared_ptr<EventStream> events;  // as Run::events()
+  bool first_node = true;               // whether this is node 0 at the start of the job
   bool on_one_machine = false;  // the job has several nodes, and all of them run on this machine
   uint64_t memory_bytes = 0;    // that this node may use
 };
@@ -302,9 +316,10 @@ struct Program {
   // the job ends meanwhile nobody waits for it, so it must own everything that it uses.
   std::function<void(const Preparation&)> prepare;
   std::function<void(Run&)> work;
-  // Optional: is called after `prepare`, and may return settings with a different section [sync],
-  // for example because the model has turned out to be too large for replicas. Nodes that end up
-  // with different schemes refuse to train together.
+  // Optional: is called after `prepare`, and may return settings with a different scheme or other
+  // options of synchronisation (the section [sync]), for example because the model has turned out
+  // to be too large for replicas. Nodes that end up with different schemes refuse to train
+  // together.
   std::function<std::optional<EngineSettings>()> revise_settings = {};
 };
 

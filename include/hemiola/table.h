@@ -1,14 +1,17 @@
 // Tables: the shared parameters of a job, as rows of floats that every worker can read and add to.
 //
 // Where a row is stored, and how old a value that a worker reads may be, is decided by the job's
-// synchronisation scheme (Config::scheme). Your training code is the same under all schemes:
+// synchronisation *scheme* (Config::scheme), such as "ssp(3)" or "allreduce". Your training code is
+// the same under all schemes. In these examples `run` is the Run (run.h), a worker's handle on the
+// job:
 //
 //   Table items = run.table("items", {.rows = 1000, .dim = 64, .init = normal(0.1)});
 //   Pulled rows = items.pull(keys);    // copies of the rows
 //   items.push(keys, deltas);          // adds to the rows
 //
 // A table without `rows` is *sparse*: any 64-bit number is a key, and a row takes memory only once
-// it is used. A table with an optimizer takes gradients, which the node that owns each row applies:
+// it is used. Other tables are *dense*. A table with an optimizer takes gradients, which the node
+// that owns (stores) each row applies:
 //
 //   Table users = run.table("users", {.dim = 64, .init = normal(0.1), .optimizer = adagrad(0.05)});
 //   users.push(ids, gradients);
@@ -16,7 +19,12 @@
 // This is the copying level of the API: the program works on copies of rows. Its calls are never
 // aborted. When a node fails, leaves or joins, they wait until the job has agreed on the new set of
 // nodes, and then continue. The alternative is the zero-copy level, Run::for_each_block(), which
-// gives pointers to the engine's own rows.
+// gives pointers to the rows in the memory of the engine (this library).
+//
+// A *block* is a part of the training data that is assigned to one worker. A *collective operation*
+// is a call that all workers make in the same order, such as a barrier or a loop over blocks. The
+// *placement* is the setting that decides whether rows are also moved or replicated to the nodes
+// that use them; under "static" they stay with their owners.
 #pragma once
 
 #include <concepts>
@@ -64,32 +72,37 @@ struct TableShape {
   // start as zeros and are part of checkpoints, but schemes that average replicas do not average
   // them.
   uint64_t state_dim = 0;
-  // The number of partitions, for training data that are cut into a grid of blocks (Run::grid), or
-  // 0 if there is no grid. Row r is in partition `r % partitions`, at index `r / partitions`. Under
-  // the scheme "rotate" whole partitions move between nodes.
+  // The number of partitions (groups of rows), or 0 for none. They serve to cut the training data
+  // into a grid, in which each block uses one partition of each of two tables (Run::grid). Row r is
+  // in partition `r % partitions`, at index `r / partitions`. Under the scheme "rotate" whole
+  // partitions move to the node that needs them next.
   uint32_t partitions = 0;
   // Makes every push count exactly once, as tables of counts need. When a node fails in the middle
-  // of a block (a unit of work), some of its pushes may have arrived, and the block is repeated. An
-  // exact table skips the pushes that it already has. This requires that a block pushes the same
-  // keys in the same order each time, and costs two floats in each row for each worker of the job.
+  // of a block, some of its pushes may have arrived, and the block is repeated. An exact table
+  // skips the pushes that it already has. This requires that a block pushes the same keys in the
+  // same order each time, and costs two floats in each row for each worker of the job.
   bool exact = false;
 
-  // Limits on the growth of a sparse table. A table that has one cannot be exact or strict, have
-  // `state_dim`, or be changed in place, and its placement is always "static".
+  // The next two members limit the growth of a sparse table. A table with such a limit cannot be
+  // `exact`, have `state_dim`, be changed in place, or be used with a strict scheme (one that makes
+  // runs reproducible bit for bit). Its placement is always "static".
 
-  // A row is stored only at the push with this number to its key, counted over all workers, from 1
-  // to 255. Earlier pushes are dropped, and the key reads as its initial value. A key that repeats
-  // within a push counts once. The counts take bounded memory and have no backup, so a key may need
-  // more pushes if it is very rare, or after a change of the membership or a resume.
+  // A key gets a stored row only when it has been pushed to this many times, by all workers
+  // together. The number is from 1 to 255. Earlier pushes are dropped, and the key reads as its
+  // initial value. A key that repeats within a push counts once. The counts take bounded memory and
+  // have no backup on another node, so a key may need more pushes if it is very rare, or after the
+  // set of nodes has changed or the job has resumed from a checkpoint.
   uint64_t admit_after = 1;
   // A row that no push has changed for at least so many steps is removed, and its key starts
   // afresh. With 0 rows stay. The job's count of steps is that of its busiest worker. Rows are
-  // removed only in collective operations (see run.h), so an endless stream must be cut into loops
-  // over blocks. If these are short, a row is gone after one and a half times this number of steps.
+  // removed only in collective operations, so an endless stream of data must be cut into a series
+  // of loops over blocks. If these loops are short, a row is gone after one and a half times this
+  // number of steps.
   uint64_t expire_after = 0;
 };
 
-// Optional details for the overload of Run::table() that takes a TableSpec.
+// Optional details for the overload of Run::table() that takes a TableSpec, the engine's own
+// description of a table.
 struct TableDetails {
   // What the rows stand for: ranges of rows of one kind, such as users and items, and a function
   // that gives each row's name. With these a checkpoint can be resumed on data that have more rows,
@@ -146,20 +159,21 @@ class Table {
   // The same into the program's own array, which gets a row for each key, one after the other.
   void pull_into(const Keys& keys, std::span<float> rows) const;
   // Like pull(), but it never makes a sparse table store a row, which pull() and prefetch() do
-  // under the schemes and placements that keep lasting copies. It is meant for evaluation on
-  // unknown ids.
+  // under the schemes and placements in which a node keeps its copy of a row for later steps. It is
+  // meant for evaluation on unknown ids.
   Pulled lookup(const Keys& keys) const;
   // Adds `updates` to the rows, one row after the other. Keys may repeat. If the table has an
   // optimizer, `updates` are gradients of `dim` floats, and each row takes one step with the sum of
   // its gradients.
   void push(const Keys& keys, std::span<const float> updates) const;
   void push(const Keys& keys, std::initializer_list<float> updates) const;
-  // Changes the optimizer's learning rate for the later pushes of this worker. Like a variable of
-  // Run::state(), it is restored in a process that resumes or replaces another.
+  // Changes the optimizer's learning rate for the later pushes of this worker. Like a variable that
+  // is registered with Run::state(), the rate is restored in a process that resumes from a
+  // checkpoint or replaces a failed one.
   void set_learning_rate(double rate) const;
-  // Returns rows that may be changed in place. The changes are pushed by the next Run::step() or
-  // collective operation (see run.h) at the latest. Exact tables and tables with an optimizer do
-  // not allow this.
+  // Returns rows that may be changed in place. The changes are pushed at the latest by the next
+  // Run::step(), which ends a training step, or the next collective operation. Exact tables and
+  // tables with an optimizer do not allow this.
   Edited edit(const Keys& keys) const;
   // A hint that this worker will pull these rows in `steps` steps from now. Returns at once.
   void prefetch(const Keys& keys, uint32_t steps = 1) const;
@@ -179,7 +193,8 @@ class Table {
   TableId id_;
 };
 
-// One table's part in Run::pull(), lookup() and prefetch(), and in Run::push().
+// Run::pull(), lookup(), prefetch() and push() access several tables in one call. These are their
+// arguments for one of the tables.
 struct TableKeys {
   Table table;
   Keys keys;
@@ -196,7 +211,7 @@ class KeySampler {
  public:
   std::vector<int64_t> draw(uint32_t count) const;
 
-  // The sampler's number in Parameters::prepare_sample().
+  // The sampler's number in Parameters::prepare_sample(), which draws rows at the zero-copy level.
   uint32_t id() const { return id_; }
 
  private:

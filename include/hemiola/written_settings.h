@@ -1,10 +1,11 @@
 // Settings as the user wrote them, before they are checked.
 //
-// The same key may be written in several places, such as a job file and the command line, and it
-// may be the old name of a renamed setting. WrittenSettings reduces such a list to the last entry
-// for each key, under the current names, and copies the values into the declared settings
-// (core/text/settings.h). Each entry remembers where it was written, so that an error can point
-// there.
+// The same key may be written in several places, such as a job file (the TOML file that configures
+// a training job) and the command line, and it may be the old name of a renamed setting.
+// WrittenSettings reduces such a list to the last entry for each key, under the current names, and
+// copies the values into a Settings object, which lists the keys that exist and the values that
+// they allow (core/text/settings.h). Each entry remembers where it was written, so that an error
+// can point there.
 #pragma once
 
 #include <span>
@@ -19,13 +20,13 @@ namespace hemiola {
 
 struct WrittenSetting {
   std::string key;
-  Written value;
+  Written value;  // a bool, a number or a string
   // Whether the value has a type, as in a job file. Otherwise it is text that is not parsed yet.
   bool typed = false;
   std::string where;     // "job.toml:12", "the command line"
-  std::string folder;    // where relative paths begin; empty: the working directory
+  std::string folder;    // the base of a relative path; empty: the working directory
   bool guessed = false;  // the value was chosen automatically, not by the user
-  std::string notice;    // tells the user that the entry had an old name; empty if it had not
+  std::string notice;    // a message for the user if the entry had an old name, or empty
 
   // Replaces an old key or value by the current one, and sets `notice` if it did.
   void use_current_names();
@@ -33,7 +34,7 @@ struct WrittenSetting {
 
 class WrittenSettings {
  public:
-  // Throws Error for a setting that was removed.
+  // Throws Error for a setting that only earlier versions of Hemiola had.
   explicit WrittenSettings(std::vector<WrittenSetting> written);
 
   // The last entry for each key, in the order in which they were written.
@@ -52,8 +53,9 @@ class WrittenSettings {
 // Throws Error, which suggests the most similar of the `known` keys.
 [[noreturn]] void refuse_unknown_key(const WrittenSetting& entry,
                                      std::span<const std::string_view> known);
-// Throws Error for an entry that has no effect. `condition` says what the entry would need in order
-// to have one, and is the result of Settings::unmet().
+// Throws Error for an entry that has no effect. `condition` says which value another setting would
+// need for that, such as `train.optimizer = "sgd", but that is "adagrad"`. It comes from
+// Settings::unmet().
 [[noreturn]] void refuse_without_effect(const WrittenSetting& entry, const std::string& condition);
 
 }  // namespace hemiola

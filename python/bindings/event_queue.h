@@ -1,9 +1,11 @@
-// Carries events from the engine's threads to Python.
+// Carries the events of a training run, such as the end of an epoch, from the threads of Hemiola's
+// C++ library (the *engine*) to Python.
 //
-// A listener runs on the thread that emits the event, which may be the one that sends the node's
-// heartbeats. It must therefore neither wait for the GIL nor run a user's code. So the listener
-// only appends the event to this queue, and a Python thread (python/hemiola/_events.py) takes it
-// from there. The queue is bounded, because that thread may fall behind.
+// A listener (the callback that receives events) runs on the thread that emits the event, which may
+// be the one that sends the node's heartbeats. It must therefore neither wait for the GIL nor run a
+// user's code. So the listener only appends the event to this queue, and a Python thread
+// (python/hemiola/_events.py) takes it from there. The queue is bounded, because that thread may
+// fall behind.
 #pragma once
 
 #include <cstddef>
@@ -22,8 +24,9 @@ class EventQueue {
  public:
   explicit EventQueue(size_t capacity) : capacity_(capacity) {}
 
-  // Appends an event in its JSON form. A `progress` event replaces one that is still waiting at the
-  // end of the queue. Any other event is dropped only if the queue is full.
+  // Appends an event in its JSON form. A `progress` event, which is a periodic update on the
+  // current epoch, replaces the last event in the queue if that is a `progress` event too. In all
+  // other cases the event is dropped if the queue is full.
   void push(std::string json, bool is_progress) {
     const std::lock_guard lock(mutex_);
     if (is_progress && ends_with_progress_ && !events_.empty()) {

@@ -1,14 +1,15 @@
 // Wraps hemiola::Run, a worker's handle on a training job (hemiola/run.h), for Python.
-// python/hemiola/_run.py builds the public class on it.
+// python/hemiola/_run.py builds the public class on it. The *engine* is Hemiola's C++ library, and
+// `nb` is nanobind.
 //
 // Every call of the engine releases the GIL, because it may wait for other nodes, and the functions
 // that the engine calls back take it again. A Python exception in such a function crosses the
 // engine as a plain C++ exception, which the engine may handle like any other. The original is kept
 // here, and is raised when the call returns.
 //
-// Python decides when its objects die, but the engine's loops (such as Run::epochs() and
-// Run::blocks()) must end before its Run. So this class owns all of them, and Python refers to a
-// loop by a number.
+// Python decides when its objects die, but the engine's loops (the ranges that Run::epochs() and
+// similar methods return) must be destroyed before their Run. So PythonWorker owns all of them, and
+// Python refers to a loop by a number.
 #pragma once
 
 #include <cstdint>
@@ -31,7 +32,7 @@
 
 namespace hemiola {
 
-// The inverse of to_string(); job_failed for any other name.
+// The inverse of to_string(ErrorCode). Returns ErrorCode::job_failed for any other name.
 ErrorCode error_code_named(std::string_view name);
 
 // The memory of a contiguous Python object, such as a NumPy array. Constructing and destroying it
@@ -80,16 +81,17 @@ struct JoinedRun {
   explicit JoinedRun(const Config& config) : run(join(config)) {}
 
   Run run;
-  std::vector<Table> tables;
-  std::vector<KeySampler> samplers;
+  std::vector<Table> tables;         // matrices of parameters that all workers share
+  std::vector<KeySampler> samplers;  // these draw random rows of a table
   std::map<uint64_t, std::function<std::optional<uint64_t>()>> loops;  // the open ones, by number
 };
 
 // Thread safety: all methods need the GIL, and one thread at a time may be in a call.
 class PythonWorker {
  public:
-  // Joins the job. The function is for Config::fetch_checkpoint, and may be None. Each of the
-  // queues gets all events of this process.
+  // Joins the job. `fetch_checkpoint` is None, or a function that copies a checkpoint to this
+  // machine and returns its folder. Each of the queues gets all events (reports on the job's
+  // progress) of this process.
   PythonWorker(Config config, nb::object fetch_checkpoint,
                std::vector<std::shared_ptr<EventQueue>> queues);
   ~PythonWorker();
@@ -111,6 +113,7 @@ class PythonWorker {
       throw;
     }
   }
+  // The same for a `work` that returns nothing.
   template <class Work>
   void call_for_effect(const Work& work) {
     call([&](Run& run) { return work(run), true; });
@@ -141,17 +144,24 @@ class PythonWorker {
   // closes a generator. The next call of the engine raises that exception instead.
   void leave(uint64_t loop);
 
-  // Run::state() and Run::once() with Python functions.
+  // Run::state() and Run::once() with Python functions. state() registers an object that is part of
+  // every checkpoint, and once() runs a function in one worker while the others wait.
   void state(const std::string& name, nb::object save, nb::object load);
   void once(nb::handle function);
-  // Run::replica() with an array of float32, whose memory is held until close().
+  // Registers an array of float32 as this worker's copy of the model, which the engine averages
+  // with the others (Run::replica()). Its last `statistics` values are not trained, like the
+  // running statistics of batch normalisation. Its memory is held until close().
   void replica(const std::string& name, nb::handle array, size_t statistics);
-  // For ExactModel::averaged. The array is held likewise, and the functions may be None.
+  // Makes the value of ExactModel::averaged: the part of a model (see declare_exact_steps()) that
+  // is averaged if the job uses model averaging. The array is as for replica(). The functions,
+  // which may be None, copy between it and a model that is kept elsewhere, such as on a GPU.
   AveragedValues averaged_values(nb::handle array, size_t statistics, nb::object copy_from_model,
                                  nb::object copy_to_model);
-  // Run::exact_steps(). The functions of `model` are made from the three objects; `hash` may be
-  // None.
+  // Declares a model that is trained in *exact steps*: synchronous steps whose result does not
+  // depend on the number of workers or on failures (Run::exact_steps()). The three Python functions
+  // serialise, restore and hash the model's state; `hash` may be None.
   void declare_exact_steps(ExactModel model, nb::object save, nb::object load, nb::object hash);
+  // The handle for these steps. Throws Error if they were not declared.
   ExactSteps& exact();
   // REQUIRES: a call is in progress.
   std::vector<Table>& tables() { return joined_->tables; }
@@ -159,15 +169,20 @@ class PythonWorker {
   // An array that views the engine's memory holds this pointer to keep that memory alive.
   std::shared_ptr<JoinedRun> owner_of_results() const { return joined_; }
 
-  // These work after a callback has failed, too.
+  // The methods of this group work after a callback has failed, too. history() returns the results
+  // of the epochs so far.
   std::span<const EpochRecord> history() const;
-  // The run's folder. It is empty until training has begun, and known only to the first leader.
+  // The path of the directory with the run's checkpoints, model and reports. It is empty until
+  // training has begun, and known only to the node that was the job's first leader.
   std::string folder() const;
+  // Ends this worker's part in the job with a failure, and tells the other nodes.
   void fail(const std::exception& error);
+  // Releases the Run. If finish() has not been called, that counts as a failure.
   void close();
   bool callback_failed() const { return callback_failed_; }
   bool is_in_call() const { return depth_ > 0; }
 
+  // Waits for all workers and saves the model.
   Result finish();
 
  private:
@@ -181,7 +196,8 @@ class PythonWorker {
     PythonWorker& worker_;
   };
 
-  // The engine's listener writes this, and may outlive the worker.
+  // The value of folder(). A listener for the engine's events writes it, and may outlive the
+  // worker.
   struct AnnouncedFolder {
     std::mutex mutex;
     std::string path;

@@ -13,19 +13,21 @@
 
 namespace hemiola::averaging {
 
-using Vectors = std::vector<std::vector<double>>;  // by worker
+using Vectors = std::vector<std::vector<double>>;  // the parameters of each worker's model
 
 class RoundsWatch {
  public:
   // Watches the whole trial (one simulated job), and must outlive it.
   explicit RoundsWatch(Trial& trial);
 
-  // Called after every event of the simulator, such as the delivery of a message.
+  // Called after every event of the simulator, such as the delivery of a message. The argument has
+  // each node's instance of the averaging protocol.
   std::function<void(const std::vector<const NeighbourRounds*>&)> on_event;
 
-  // The records, by round and then by worker.
+  // The records, by round and then by worker. A MixRecord has the neighbours with which the worker
+  // averaged, and the weights that it used.
   const std::map<uint32_t, std::map<uint32_t, MixRecord>>& rounds() const { return rounds_; }
-  // How often the worker has taken part in rounds.
+  // In how many rounds the worker has taken part, and how many it has missed.
   const NeighbourRounds::Participation& part(uint32_t worker) const { return parts_[worker]; }
   const Graph& graph() const { return graph_; }
   const Graph& tree() const { return tree_; }
@@ -39,7 +41,7 @@ class RoundsWatch {
   Vectors mixed(const Vectors& values, uint32_t round) const;
 
  private:
-  // Collects new records from the nodes' averaging schemes.
+  // Collects new records from each node's instance of the averaging protocol (its Strategy).
   void look(const std::vector<const Strategy*>& strategies);
 
   const uint32_t workers_per_node_;
@@ -48,8 +50,10 @@ class RoundsWatch {
   std::vector<NeighbourRounds::Participation> parts_;
 };
 
+// Converts the vectors to double precision.
 Vectors in_double(const std::vector<std::vector<float>>& vectors);
-// The mean over all workers of the squared distance from the mean.
+// The mean over all workers of the squared distance between the worker's vector and the mean
+// vector.
 double spread_of(const Vectors& values);
 
 }  // namespace hemiola::averaging

@@ -9,24 +9,27 @@
 
 namespace hemiola::averaging {
 
-// Two complete graphs of `size` workers each, connected by one edge.
+// A topology that says which workers may average with each other: two complete graphs of `size`
+// workers each, connected by one edge.
 std::vector<Edge> cliques_with_a_bridge(uint32_t size);
 
 // Returns a function for Trial::meddle, which may change the messages that a node sends. It repeats
 // some messages, at once or later, and adds truncated duplicates of some.
 std::function<void(std::vector<Outbox::Send>&, size_t)> doubling(uint64_t seed);
 
-// Cuts eight links early in the run, for 0.7 ms each. Messages in flight are lost.
+// Adds faults to the trial that cut eight random network links between nodes early in the run, for
+// 0.7 ms each. Messages in flight are lost.
 void drop_links(Trial& trial, Random& random);
 
-// Every worker adds whole numbers in every step. At the end of each pass over the data, the mean of
-// all replicas must be the mean of everything that was added. Returns the largest difference,
-// relative to what was added; 1e9 if the run does not end. `kept`, unless it is null, receives the
+// Runs the trial with workers that add whole numbers to their replicas in every step. At the end of
+// each epoch, the mean of all replicas must equal the sum of these numbers divided by the number of
+// workers. Returns the largest deviation from that, relative to the same quotient for the absolute
+// values of the numbers, or 1e9 if the run does not end. `kept`, unless it is null, receives the
 // run's result.
 double drift_of_the_mean(Trial& trial, Result* kept = nullptr);
 
-// The distance of the replicas from the mean of their initial values (`error`), and from their
-// current mean (`spread`).
+// The largest distance, in any one value, of the replicas from the mean of their initial values
+// (`error`), and from their current mean (`spread`).
 struct Consensus {
   double error = 0;
   double spread = 0;
@@ -36,30 +39,34 @@ struct Consensus {
 // The test fails if the run does not end.
 Consensus consensus_of(Trial trial);
 
-// A job of two workers on two nodes, with one number each. The test delivers the messages itself:
-// each function returns what the node sends.
+// A job of two workers on two nodes, whose replicas consist of one number each. Worker n is on node
+// n. The test delivers the messages itself: step(), deliver() and up_again() return the messages
+// that the node sends in response.
 class TwoByHand {
  public:
   using Sends = std::vector<Outbox::Send>;
 
-  explicit TwoByHand(const char* rule);  // `rule` names the averaging scheme
+  // `rule` names the method of averaging, such as "gossip".
+  explicit TwoByHand(const char* rule);
 
   float value(uint32_t n) const { return sets_[n]->of(WorkerId{n}).values()[0]; }
+  // The object that implements this method on node n.
   const Strategy& strategy(uint32_t n) const { return machines_[n]->strategy(); }
 
-  // The worker adds `by` and ends its step. REQUIRES: it is not waiting.
+  // Worker n adds `by` to its number and ends its step. REQUIRES: it is not still blocked in its
+  // previous step.
   Sends step(uint32_t n, float by);
   Sends deliver(const Outbox::Send& send);
-  // Tells node n that its link to the other is restored. Bare acknowledgements are left out of the
-  // result.
+  // Tells node n that its link to the other is restored. Messages that only acknowledge others are
+  // left out of the result.
   Sends up_again(uint32_t n);
 
  private:
   Sends give(uint32_t n, Event event);  // lets node n handle the event
 
-  std::vector<std::unique_ptr<ReplicaSet>> sets_;
+  std::vector<std::unique_ptr<ReplicaSet>> sets_;  // each node's replica
   std::vector<std::unique_ptr<AverageStateMachine>> machines_;
-  StepCall calls_[2];
+  StepCall calls_[2];  // the request by which each worker tells its node that a step has ended
 };
 
 }  // namespace hemiola::averaging

@@ -1,5 +1,11 @@
 // A simulated job whose workers average their replicas, which here are plain vectors. Nothing is
 // trained: the test defines what a worker does in a step, and checks the results that are returned.
+//
+// The *scheme* is the method of averaging, such as all-reduce or gossip, and a Strategy implements
+// it. The *engine* is the library under test. A *pass* is a series of steps, like an epoch. After a
+// pass the workers *take a mean*: they compute the exact mean of all replicas. Replicas normally
+// live in the engine's memory. A *borrowed* replica stays in arrays of the worker's own code, which
+// the engine may touch only while the worker is blocked in a call to it.
 #pragma once
 
 #include <cstdint>
@@ -18,40 +24,52 @@ namespace hemiola::averaging {
 
 // What a node saves at the end of a run.
 struct Checkpoint {
-  std::vector<std::vector<float>> rows;  // by worker of the node
-  std::vector<float> mean;
+  // The replica of each worker of the node.
+  std::vector<std::vector<float>> rows;
+  std::vector<float> mean;  // the mean replica
+  // The state of the Strategy: its integers, real numbers and vectors, by name.
   std::map<std::string, uint64_t, std::less<>> counts;
   std::map<std::string, double, std::less<>> numbers;
   std::map<std::string, std::vector<float>, std::less<>> vectors;
 };
 
+// Describes one simulated job; the argument of run().
 struct Trial {
   uint64_t seed = 1;
   uint32_t nodes = 4;
   uint32_t workers_per_node = 1;
   AverageOptions options;
-  std::vector<TableSpec> tables;  // together `floats` numbers, unpadded; empty: one table
-  uint32_t floats = 33;           // the length of a replica
-  uint32_t passes = 1;            // like epochs
-  uint32_t steps = 20;            // of each worker, per pass
-  // Replaces options.chunking by chunks of a few values and a window of 1 to 3, chosen from the
-  // seed. A long replica gets longer chunks, so that it has at most 10.
+  // The matrices of which a replica consists. Together they have `floats` numbers, without padding.
+  // If this is empty, there is one.
+  std::vector<TableSpec> tables;
+  uint32_t floats = 33;  // the length of a replica
+  uint32_t passes = 1;   // like epochs
+  uint32_t steps = 20;   // of each worker, per pass
+  // Replicas are sent in chunks (options.chunking). If this is set, a chunk has only a few values,
+  // and only 1 to 3 chunks may be in flight on a link; both are chosen from the seed. A long
+  // replica gets longer chunks, so that it has at most 10.
   bool has_tiny_chunks = false;
   bool takes_mean_after_each_pass = true;  // otherwise only after the last
-  // By node, from Result::checkpoints. Empty: the run starts from the beginning.
+  // The checkpoint of each node, from the Result of an earlier run. Empty: the run starts from the
+  // beginning.
   std::vector<Checkpoint> resumes_from;
-  bool resumes_state = true;  // of the strategy, and not only the replicas
+  // Whether the state of the Strategy is restored too, and not only the replicas.
+  bool resumes_state = true;
 
-  // If it is not 0, the replicas are borrowed, and each consists of this many arrays. The run
-  // throws if the engine writes to them while their worker computes, and a read then yields NaN.
+  // If it is not 0, the replicas are borrowed, and each consists of this many arrays. run() throws
+  // if the engine writes to them while their worker computes. In about half of the steps they hold
+  // NaN during that time, which reveals a read.
   uint32_t borrowed_arrays = 0;
-  // The number of statistics in a borrowed replica. They follow the parameters in all vectors
-  // below.
+  // The number of values in a borrowed replica that are not trained, like the running statistics of
+  // batch normalisation. They follow the parameters in all vectors below.
   uint32_t statistics = 0;
-  // Sets a borrowed replica before the first mean. Empty: all are zeros, and known to be equal.
+  // Sets a borrowed replica before the first mean, which for such replicas precedes all steps. If
+  // this is empty, all are zeros, and the engine is told that they are equal.
   std::function<void(WorkerId, std::span<float>)> initialise;
-  WorkerId without_model = kNoWorker;  // in the first mean
-  // Whether a borrowed replica is NaN also during the call that ends this step.
+  // A worker that enters the first mean without a model of its own, as a new node does.
+  WorkerId without_model = kNoWorker;
+  // Whether a borrowed replica is filled with NaN, and must not be written, also during the call by
+  // which the worker reports the end of this step to the engine.
   std::function<bool(WorkerId, uint32_t step)> is_hidden_in_call;
 
   // Changes the worker's replica in a step of the run. Empty: nothing changes.
@@ -67,23 +85,27 @@ struct Trial {
   Duration start_spread = milliseconds(1);  // workers start within this time
   std::vector<sim::Fault> faults;
   Instant deadline{seconds(1000).ns};
-  // Called after each event of a node. May change the messages that it sends, from sends[first] on.
+  // Called after each event (a message, a timer or a worker's call) that a node handles. May change
+  // the messages that it sends, from sends[first] on.
   std::function<void(std::vector<Outbox::Send>&, size_t first)> meddle;
-  // Called after each event, with each node's Strategy, which implements the averaging scheme.
+  // Called after each event, with each node's Strategy.
   std::function<void(const std::vector<const Strategy*>&)> after_event;
 
   uint32_t workers() const { return nodes * workers_per_node; }
 };
 
 struct Result {
-  sim::Outcome outcome;
-  // By worker: the final replica, divided by its weight under the scheme pushsum.
+  sim::Outcome outcome;  // how the simulation has ended
+  // By worker: the final replica. Under the scheme pushsum, in which a replica is a weighted sum,
+  // it is divided by the weight.
   std::vector<std::vector<float>> values;
   std::vector<std::vector<float>> means;        // by pass: the mean replica, as node 0 saw it
   std::vector<double> distances;                // by pass: mean of |replica - mean|^2
   std::vector<std::vector<Instant>> step_ends;  // by worker
-  std::vector<DelayHistogram> delays;           // by worker
-  // How often the scheme gave each reason for a decision, summed over all nodes.
+  // By worker: how often averaging changed its replica while it computed a step.
+  std::vector<DelayHistogram> delays;
+  // How often the scheme gave each reason for ending an exchange between workers, such as "all that
+  // had work left were ready", summed over all nodes.
   std::map<std::string, uint64_t> reasons;
   uint64_t bytes_sent = 0, messages = 0;
   // In bytes. The second is the most on any link, and is meaningful only without faults.
@@ -99,14 +121,15 @@ struct Result {
   double furthest_from(std::span<const double> wanted) const;
 };
 
-// For Trial::has_tiny_chunks. It is independent of other choices that depend on the seed.
+// True for a fifth of the seeds; tests set Trial::has_tiny_chunks from it. It is independent of
+// other choices that depend on the seed.
 inline bool one_seed_in_five(uint64_t seed) { return mix(seed, 0x3c) % 5 == 0; }
 
 // Throws the exceptions of workers and checks.
 Result run(const Trial& trial);
 
-// Each worker adds random whole numbers to its replica in its first step, and nothing later.
-// Returns them by worker.
+// Sets trial.change so that each worker adds random whole numbers to its replica in its first step,
+// and nothing later. Returns these numbers by worker.
 std::vector<std::vector<float>> scattered_starts(Trial& trial);
 std::vector<double> mean_of(const std::vector<std::vector<float>>& vectors);
 

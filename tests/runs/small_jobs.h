@@ -1,4 +1,5 @@
-// Generates small data sets that the models can learn within a test, and trains on them.
+// Generates small data sets that Hemiola's built-in models can learn within a test, and trains on
+// them.
 #pragma once
 
 #include <cstdint>
@@ -11,8 +12,10 @@
 
 namespace hemiola::test {
 
-// Trains a built-in model in the simulator, without output or files. Each example takes
-// `ns_per_example` of simulated time. Throws Error.
+// Trains the model that `job` describes, with its data and settings, in the simulator, which runs
+// all nodes in one process in virtual time. It prints nothing and writes no files, and returns the
+// event that reports the results of the training. Each example takes `ns_per_example` of simulated
+// time. Throws Error.
 RunFinished simulate_job(const Job& job, double ns_per_example);
 
 // The triples of a knowledge graph, as lines such as `e1 TAB r0 TAB e8`. Each relation leads from
@@ -20,7 +23,8 @@ RunFinished simulate_job(const Job& job, double ns_per_example);
 // for training, and one tenth for testing.
 std::pair<std::string, std::string> graph(uint32_t entities, uint32_t relations, uint32_t answers);
 
-// Lines of words, each about one of several topics.
+// A text of `lines` lines. Each line is about one of `topics` topics, which means that most of its
+// words come from a vocabulary that only this topic uses.
 std::string text(uint32_t lines, uint32_t topics);
 
 // Images of 8 x 8 pixels in 10 classes, and their labels, as the contents of two IDX files (MNIST's

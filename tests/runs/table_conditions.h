@@ -1,5 +1,7 @@
 // The conditions under which the tests that check the guarantees of the public API (the *oracles*)
-// run a job: the size of the cache of rows, the kind of keys, and the faults of the network. The
+// run a simulated training job. These tests read and update a *table*, a matrix of parameters whose
+// rows are distributed over the nodes and addressed by integer keys. The conditions are the size of
+// a node's cache of other nodes' rows, the kind of keys, and the faults of the network. The
 // randomised tests in tests/tables use the same conditions.
 #pragma once
 
@@ -14,16 +16,18 @@ namespace hemiola::test {
 
 struct TableConditions {
   bool tiny_cache = false;  // the cache holds only two rows
-  bool sparse = false;      // the table has scattered 64-bit keys
-  bool faults = false;      // one-way network partitions, delays, frozen and slow nodes
-  // Whether the faults include lost connections, each of which makes the job form its set of nodes
-  // anew.
+  bool sparse = false;      // the keys are scattered 64-bit numbers instead of 0, 1, 2, ...
+  bool faults = false;      // one-way network partitions, delays, paused and slow nodes
+  // Whether the faults include lost connections, after each of which the nodes must agree again on
+  // who takes part in the job.
   bool loses_connections = true;
 
   static TableConditions random(uint64_t seed);
   std::string describe() const;
 
-  // The oracles number their rows from 0. These make a table of such rows, and give their keys.
+  // The oracles number their rows from 0. shape() describes a table of `rows` rows with `dim`
+  // floats each (`.rows = 0` declares a sparse one), and key() and keys() translate row numbers
+  // into keys.
   TableShape shape(uint32_t rows, uint32_t dim) const {
     return {.rows = sparse ? 0 : rows, .dim = dim};
   }
@@ -37,7 +41,9 @@ struct TableConditions {
   // All rows of such a table, one after the other.
   std::vector<float> values(const Table& table, uint32_t rows) const;
 
-  // Runs `work` as hemiola::simulate() does, under these conditions. Throws Error.
+  // Runs a job of simulated nodes in this process, as hemiola::simulate() does, but under these
+  // conditions. Every worker calls `work` with its Run, the handle through which it uses the API.
+  // Throws Error.
   void simulate(Config config, const std::function<void(Run&)>& work) const;
 };
 

@@ -1,11 +1,14 @@
 // A small training program that records what it sees, for the tests of this folder. It uses *exact
-// steps*: synchronous steps whose result does not depend on which nodes computed them. Under an
-// averaging scheme it takes *local steps*, and records only what must be equal in all nodes.
+// steps*: synchronous steps whose result does not depend on which nodes computed them. If the job
+// uses an averaging scheme, such as local SGD or gossip, the program takes *local steps* instead,
+// in which each node trains its own copy of the model. It then records only what must be equal on
+// all nodes.
 //
-// It is as awkward as users' programs are: its state changes at the start and the end of each
-// epoch, a tensor is used only now and then, one step has huge gradients, it evaluates in the
-// middle of an epoch, it decides from a variable that it has registered for checkpoints whether to
-// call a collective operation, and it leaves its last loop of steps with `break`.
+// The program deliberately does the difficult things that users' programs do: its state changes at
+// the start and the end of each epoch, a tensor is used only now and then, one step has huge
+// gradients, it evaluates in the middle of an epoch, it decides from a variable that it has
+// registered for checkpoints whether to call a collective operation, and it leaves its last loop of
+// steps with `break`.
 #pragma once
 
 #include <cstdint>
@@ -18,41 +21,56 @@
 
 namespace hemiola::test {
 
+// The options of the program.
 struct Training {
   int epochs = 3;
   uint32_t steps_per_epoch = 5;
-  uint32_t micro_batches = 7;
+  uint32_t micro_batches = 7;  // per step
+  // The number format in which gradients are summed; fixed64 is 64-bit fixed point.
   SumPrecision precision = SumPrecision::fixed64;
   bool checkpoints_in_epoch = false;  // it also asks for checkpoints in the middle of epochs
   int stops_early_in_epoch = -1;      // the epoch in which it leaves the loop of epochs; -1: none
-  std::string scheme = {};            // of the job, for those who start it
-  std::string identity = {};          // a text that must be equal on all nodes
-  // Called after each update, with the number of steps so far and the first weight.
+  // The averaging scheme, or empty for exact steps. The test that starts the job must also put it
+  // into the job's configuration.
+  std::string scheme = {};
+  // Passed to Hemiola as the description of the model, which it requires to be equal on all nodes.
+  std::string identity = {};
+  // Called after the update of each exact step, with the program's handle to Hemiola (Run), the
+  // number of steps so far and the model's first weight.
   std::function<void(Run&, uint64_t, float&)> after_step = {};
 };
 
-// What one process has seen while its model was up to date.
+// What one process has seen while its model was *up to date*, that is, equal to the job's current
+// model. A process that joins a running job starts the program from its beginning, and its model is
+// not up to date until it has caught up and received the model from another node.
 struct Observations {
-  bool has_model = false;
-  // Hashes of the whole state and of the results of evaluations, by the position in the program.
+  bool has_model = false;  // its model has been up to date at some point
+  // Hashes of the whole state and of the results of evaluations, by the position in the program,
+  // such as "step 3".
   std::map<std::string, uint64_t> hashes;
-  std::string wrong;  // a violation that the process has noticed itself
-  // The micro-batches that it has computed, and those of them that were not counted in their step.
+  std::string wrong;  // describes a broken guarantee that the process has noticed itself
+  // The number of micro-batches that it has computed, and how many of these were not counted in
+  // their step, for example because another node had computed them first.
   uint64_t computed = 0, rejected = 0;
   uint32_t replayed_steps = 0;  // steps that it passed while its model was not up to date
-  std::vector<std::pair<uint64_t, uint32_t>> trained_locally;  // steps and micro-batches
+  // The number of the step and the index of each micro-batch that it has computed in local steps.
+  std::vector<std::pair<uint64_t, uint32_t>> trained_locally;
   double last_error = 0;  // of the model, in the last evaluation
+  // The training examples of all epochs, according to Hemiola's statistics for each epoch.
   uint64_t examples_in_records = 0;
-  float weight_after_loop = 0;  // whether or not the model was up to date
+  // The first weight after the loop of epochs, whether or not the model was up to date.
+  float weight_after_loop = 0;
 };
 
 inline constexpr uint64_t kExamplesPerMicroBatch = 10;
 
+// Runs the program in one worker, and fills `seen`.
 void train_exactly(Run& run, const Training& training, Observations& seen);
 
 // The observations of one worker that trains alone and without faults.
 Observations train_alone(const Training& training);
-// Empty if everything that a process has seen is also in `expected`.
+// Returns `seen.wrong`, or else describes the first of the hashes in `seen` that `expected` lacks
+// or contradicts. Empty if there is neither.
 std::string first_difference(const Observations& seen, const Observations& expected);
 
 }  // namespace hemiola::test

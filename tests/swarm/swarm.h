@@ -1,10 +1,12 @@
-// Randomised tests that simulate whole training jobs whose nodes fail, return, freeze and lose
-// their connections. One such job is a *trial*. A seed determines its synchronisation scheme, the
-// number of nodes, and what goes wrong when. Each job is checked for what must hold in every run
-// (swarm_watch.h). Its processes use only the public API. They run either the trainer of the
-// built-in models, which updates rows of parameters in place, or the programs of swarm_copying.h,
-// which pull and push copies of rows. A *counting job* learns nothing. It adds counts to rows,
-// which are compared with a separate record of all additions (the ledger).
+// The *swarm* tests are randomised tests that simulate whole training jobs whose nodes fail,
+// restart, freeze (are suspended for a while) and lose their connections. One such job is a
+// *trial*. A seed determines how its workers synchronise the model, the number of nodes, and what
+// goes wrong when. Each trial is checked for invariants, for example that every example is counted
+// once per epoch (swarm_watch.h). Its processes use only the public API. They run either the
+// training loop of Hemiola's built-in models, which updates rows of the parameter matrices in
+// place, or the programs of swarm_copying.h, which pull and push copies of rows. A *counting job*
+// learns nothing. It adds counts to rows, which are compared with a separate record of all
+// additions (the ledger).
 #pragma once
 
 #include <cstdint>
@@ -20,27 +22,34 @@
 
 namespace hemiola::swarm {
 
+// The result of a trial.
 struct Outcome {
-  std::string wrong;       // the failed check; empty if all have passed
-  bool lost = false;       // all nodes with the job's state were gone at once, which ends a job
+  std::string wrong;  // the failed check; empty if all have passed
+  // The job did not finish, for a reason that is not a bug: all nodes that had its state were gone
+  // at once, or all that remained had been asked to leave.
+  bool lost = false;
   double first_loss = 0;   // of the first epoch
-  double loss = 0;         // of the last one
-  uint64_t rows_lost = 0;  // rows that went back to earlier values
-  // Whether a node and the node with its backups both failed before their rows were copied again.
+  double loss = 0;         // of the last epoch
+  uint64_t rows_lost = 0;  // rows that were reset to earlier values because all their copies failed
+  // Whether a node and the node with the backups of its rows both failed before new backups were
+  // made.
   bool both_died = false;
-  uint64_t deaths_in_moves = 0;  // in a counting job: nodes killed while rows were being moved
-  uint64_t rows_counted = 0;     // rows that were compared with the ledger of a counting job
-  // In a counting job: the most that any node held besides rows, such as logs of updates.
+  // In a counting job: the nodes that were killed while rows were being redistributed after a
+  // change of the set of nodes.
+  uint64_t deaths_in_moves = 0;
+  uint64_t rows_counted = 0;  // rows that were compared with the ledger of a counting job
+  // In a counting job: the peak sizes of the data that a node holds besides rows, such as its log
+  // of updates.
   TableStateMachine::Bookkeeping bookkeeping;
   uint64_t views = 0;      // distinct memberships (versions of the set of nodes)
   uint32_t max_nodes = 0;  // of any membership
   uint64_t events = 0;     // handled by the simulator
   double hours = 0;        // simulated
   std::map<sim::Fault::Kind, uint64_t> faults;  // faults that happened
-  uint64_t fenced = 0;                          // living nodes that were removed
-  std::set<NodeId> fenced_nodes;
+  uint64_t fenced = 0;                          // living nodes that the others expelled
+  std::set<NodeId> fenced_nodes;                // their ids
   uint64_t partitions = 0;  // network partitions that began before the job ended
-  uint64_t left = 0;        // nodes that left on request
+  uint64_t left = 0;        // nodes that left the job because they were asked to
 };
 
 // Runs trials. It keeps their training data, so that trials with the same settings generate them
@@ -48,13 +57,13 @@ struct Outcome {
 class Yard {
  public:
   Outcome run(const Trial& trial);
-  // The loss of the last epoch if nothing goes wrong.
+  // Runs the same trial without faults, and returns the loss of its last epoch.
   double calm_loss(const Trial& trial);
 
  private:
   struct Entry {
-    Job job;
-    std::unique_ptr<LoadedTask> task;
+    Job job;                           // the settings
+    std::unique_ptr<LoadedTask> task;  // the model with its training data
   };
   Entry& entry(const Trial& trial);
 

@@ -1,9 +1,14 @@
-// Two training programs for the *swarm* test, which runs many jobs (*trials*) whose settings and
-// faults are drawn from a seed. They use the calls of the API that copy values to and from the
-// engine: pull(), push() or a replica, within the loops epochs() and blocks(). Both report to the
-// Watch, which checks the job's invariants, if the state that they have registered with the engine
-// is not that of their epoch, or if the totals of a loop do not contain each block of data exactly
-// once.
+// Two training programs for the *swarm* test, which simulates many training jobs (*trials*) whose
+// settings and faults are drawn from a seed. Both use the part of Hemiola's API that copies
+// parameters instead of giving pointers to them: pull() and push() on the rows of a parameter
+// table, or a replica of the model in the program's own array. They train within the loops epochs()
+// and blocks(); a *block* is a part of the training data that one worker processes.
+//
+// Both programs report two kinds of error to the Watch, which checks the job's invariants:
+//
+// - Their count of examples, which Hemiola must restore in a restarted process, is wrong at the
+//   start of an epoch.
+// - The sums over the blocks of an epoch do not contain each block exactly once.
 #pragma once
 
 #include <cstdint>
@@ -25,14 +30,16 @@ struct Process {
   Life& life;
 };
 
-// Adds 1 to rows instead of learning, and records each addition in `ledger` (swarm_count.h). If the
-// trial has a table that promises to apply every push exactly once, it also checks that, for as
-// long as `hooks` says that the rows can be trusted.
+// Adds 1 to rows of a table instead of learning, and records each addition in `ledger`
+// (swarm_count.h). If the trial has a table that promises to apply every push exactly once, it also
+// checks that promise, until `hooks` says that rows were lost or that this process is no longer
+// part of the job. `run` is the worker's handle on Hemiola's API.
 void count_by_copying(Run& run, const Process& process, Ledger& ledger, const CountHooks& hooks);
 
-// A sparse linear regression, whose weights are a replica (the worker's own copy) under the schemes
-// that average models, and a shared table otherwise. A sparse table gets gradients, which its
-// optimizer applies.
+// Trains a linear regression on sparse features. The weights are a replica (the worker's own copy)
+// if the trial synchronises workers by averaging their models, and otherwise a table that all
+// workers share. If that table is sparse (any 64-bit number is a key), the program pushes
+// gradients, which the table's optimizer applies.
 void learn_by_copying(Run& run, const Process& process);
 
 }  // namespace hemiola::swarm

@@ -1,8 +1,10 @@
-// A training task for fault-injection tests that counts instead of learning. A row has a cell for
-// each process that ever works on the job, and the number of a process is called its *life*. In
+// A model (a Task) that counts instead of learning. It is for the *swarm*, the test that runs whole
+// simulated training jobs under random faults. Its parameters are one matrix (table) whose rows are
+// distributed over the nodes. A row has a cell for each process that ever works on the job,
+// including those that replace failed ones, and the number of a process is called its *life*. In
 // each step a process adds 1 to its own cell of some rows. So each cell shows how many updates by
-// which process have arrived. Whenever all workers pause together, the cells are compared with a
-// Ledger of the updates that were made.
+// which process have arrived. Whenever all workers stop training to evaluate the model, the cells
+// are compared with a Ledger of the updates that were made.
 #pragma once
 
 #include <cstdint>
@@ -25,24 +27,25 @@ class Ledger {
 
   void added(uint32_t life, Key row, Instant now) { cell(life, row).when.push_back(now); }
 
-  // Whether a process is a member of the job (`here`), has failed (`gone`), or neither.
+  // Whether a process is a member of the job (`here`), has failed (`gone`), or neither
+  // (`unheard_of`). This determines which of its updates a cell must contain.
   enum class Presence : uint8_t {
     here,       // all its updates must be there
     gone,       // its updates before some time must be there
-    unheard_of  // any of its updates may be there, but no others
+    unheard_of  // any number of its updates may be there, up to all that it has made
   };
   // Checks the `value` that a worker sees in a cell while nobody trains, and returns what is wrong,
   // or an empty string. If the process is gone, its updates before the time `safe` must be there,
-  // and later checks must find the same value.
+  // and later checks must find at least the same value.
   std::string check(uint32_t life, Key row, float value, Presence presence, Instant safe);
 
-  uint64_t checks() const { return checks_; }
-  uint64_t additions() const;
+  uint64_t checks() const { return checks_; }  // the number of calls of check()
+  uint64_t additions() const;                  // the number of calls of added()
 
  private:
   struct Cell {
-    std::vector<Instant> when;
-    int64_t seen = 0;  // value since its process is gone
+    std::vector<Instant> when;  // the time of each update
+    int64_t seen = 0;           // the highest value that was checked since the process has failed
   };
   Cell& cell(uint32_t life, Key row) { return cells_[size_t{row.value} * kCountedLives + life]; }
 
@@ -50,17 +53,19 @@ class Ledger {
   uint64_t checks_ = 0;
 };
 
+// What the task needs from the test, for one process.
 struct CountHooks {
   uint32_t life = 0;
   std::function<Instant()> now;
   // Compares a row with the ledger.
   std::function<void(Key, const float* row)> look;
-  // False once rows were lost, or this process is no longer part of the job.
+  // Whether the rows can still be expected to agree with the ledger. It is false once a failure has
+  // destroyed rows, or this process is no longer part of the job.
   std::function<bool()> trusts_rows;
 };
 
-// REQUIRES: its arguments outlive it. If `ledger` is null, the task can describe its tables and its
-// work, but must not train.
+// Makes the counting task. REQUIRES: the arguments outlive the task. If `ledger` is null, the task
+// can describe its table and how its data are divided, but must not train.
 std::unique_ptr<Task> count_task(Ledger* ledger, CountHooks hooks);
 
 }  // namespace hemiola::swarm

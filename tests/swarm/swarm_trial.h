@@ -1,6 +1,8 @@
 // The *swarm* is a test that simulates many random training jobs under random faults. A Trial is
 // one such job with its faults, drawn from a seed. A *counting* trial does not learn: its workers
-// add 1 to cells of rows, so that lost or repeated updates can be detected (swarm_count.h).
+// add 1 to elements of the model, so that lost or repeated updates can be detected (swarm_count.h).
+// A model consists of *tables*, which are matrices of parameters whose rows may be distributed over
+// the nodes. The *membership* is the job's current set of nodes.
 #pragma once
 
 #include <cstdint>
@@ -19,33 +21,39 @@ namespace hemiola::swarm {
 
 struct Trial {
   uint64_t seed = 1;
-  std::string model = "mf";  // or "linear", "counts" (swarm_count.h), "regression"
-  // Whether the job uses the *copying level* of the API (Table::pull() and push()) instead of
-  // pointers to the rows. The model "regression" requires it, "counts" allows it, and the other
-  // models do not support it.
+  // "mf" (matrix factorisation) or "linear", which are built-in models, "counts" for a counting
+  // trial, or "regression", a sparse linear regression that is written against the public API.
+  std::string model = "mf";
+  // Whether the job uses the *copying level* of the API (Table::pull() and push(), which copy rows
+  // and updates) instead of pointers to the rows. The model "regression" requires it, "counts"
+  // allows it, and the other models do not support it.
   bool copying = false;
-  std::string scheme = "bsp";
-  std::string placement = "static";  // how shared rows are cached and moved
-  std::string topology;              // who averages with whom; empty: the scheme's default
-  std::string compress = "none";
-  uint32_t copies = 1;      // the replication factor: 2 gives each row a backup
-  bool tiny_cache = false;  // a node caches only two rows of other nodes
-  bool sparse = false;      // at the copying level: the tables are sparse, with 64-bit ids as keys
+  std::string scheme = "bsp";  // how workers synchronise; "bsp" is bulk synchronous parallel
+  // How rows are cached and moved between nodes. Under "static" each stays with the node that owns
+  // it.
+  std::string placement = "static";
+  std::string topology;           // who averages with whom; empty: the scheme's default
+  std::string compress = "none";  // how the values that nodes exchange are compressed
+  uint32_t copies = 1;            // the replication factor: 2 gives each row a backup
+  bool tiny_cache = false;        // a node caches only two rows of other nodes
+  bool sparse = false;  // at the copying level: the tables are sparse, with 64-bit ids as keys
   uint32_t nodes = 3;
-  // Even with three nodes, heartbeats are sent as in a large job (cluster/heartbeat_plan.h).
+  // Even with three nodes, heartbeats are sent as in a large job, where they normally go only to
+  // and from the leader (cluster/heartbeat_plan.h).
   bool counts_as_large = false;
   // Further nodes that join later. Each is started by an entry of the kind `restart` in `faults`.
   uint32_t newcomers = 0;
   uint32_t workers = 1;  // on each node
   uint32_t epochs = 3;
-  // A node is only killed while another one has the job's state.
+  // The faults to inject. A node is only killed while another one has the job's state, from which
+  // the job can continue.
   std::vector<sim::Fault> faults;
-  std::optional<sim::Partition> partition;  // happens in addition to `faults`
+  std::optional<sim::Partition> partition;  // a network partition, in addition to `faults`
   // Number of further faults (kills, freezes, lost links) that happen while the membership changes,
   // when the protocols are most vulnerable.
   uint32_t ambushes = 0;
-  // In a counting trial: how many nodes are killed while rows are copied in the background of
-  // training.
+  // In a counting trial: how many nodes are killed while rows are being copied between nodes in the
+  // background (see large()).
   uint32_t kills_in_moves = 0;
   // At this time all nodes are killed in quick succession and restarted, so no process has the
   // job's state. Later the membership store (the service that records the job's nodes) forgets
@@ -56,17 +64,20 @@ struct Trial {
   // A lost node returns after a random delay of one to two times this. With 0 it never returns.
   Duration back_after = seconds(1);
   Duration patience = seconds(90);  // after the last fault the job must end within this time
-  ClusterSabotage sabotage = ClusterSabotage::none;  // a deliberate defect, as a negative control
+  // A deliberate defect in the protocol that manages the membership. Such defects show that the
+  // test detects errors.
+  ClusterSabotage sabotage = ClusterSabotage::none;
   bool store_accepts_all = false;  // a deliberate defect: the membership store accepts every change
-  // A deliberate defect: a table that must apply each push exactly once is declared as a plain one.
+  // A deliberate defect: a table that must apply each push (update) exactly once, even if work is
+  // repeated after a failure, is not declared as *exact*, which is the option that ensures this.
   bool omits_exact = false;
   bool aloud = false;   // prints the nodes' log to standard output
   bool traced = false;  // prints each event to standard error
 
   // Removes all faults.
   void be_calm();
-  // Sets `copying` and a suitable model, unless the placement is "rotate", under which whole
-  // partitions of rows travel from node to node.
+  // Sets `copying` and a suitable model, unless the placement is "rotate", under which whole groups
+  // of rows travel from node to node.
   void use_copying_level();
   void rotate();  // sets the placement "rotate", and the other fields to suit it
 
@@ -80,7 +91,8 @@ struct Trial {
   bool averages() const;  // whether workers average their own models and share no tables
 };
 
-// Moves some trials to the copying level, and changes none of their other choices.
+// Decides at random whether the trial uses the copying level, and changes none of its other random
+// choices.
 void draw_level(Trial& trial);
 // Draws a trial of any kind. For one seed in five it is a counting trial, whose model is "counts".
 // Unless `nodes` is given, it has 2 to 5.
@@ -91,6 +103,7 @@ Trial counting_trial(uint64_t seed, uint32_t nodes = 0);
 // A counting trial with two copies of each row, whose only fault is a partition of the network.
 Trial partition_trial(uint64_t seed, uint32_t nodes = 0);
 std::string to_string(const Trial& trial);
+// The settings of the trial's training job.
 Job job_of(const Trial& trial);
 
 }  // namespace hemiola::swarm

@@ -1,8 +1,8 @@
 // Watches all processes of a simulated job with random faults (swarm.h), and checks three
 // invariants. First, all nodes see the same membership (list of nodes) under each version number,
 // which is called its generation. Second, no block (part of the data) is processed twice in a pass
-// over the data while the process that first did it is still a member. Third, each example of an
-// epoch is counted once.
+// over the data while the process that first processed it is still in the membership. Third, each
+// example of an epoch is counted once.
 #pragma once
 
 #include <cstdint>
@@ -23,25 +23,27 @@
 
 namespace hemiola::swarm {
 
-// One process: a node may have several, one after the other.
+// What is known about one process. A node that is restarted has several, one after the other.
 struct Life {
   NodeId node;
   uint64_t instance = 0;     // numbers all processes of the job, from 1
   Membership membership;     // latest membership that it knows
   bool started = false;      // its workers have run
-  Generation started_under;  // latest membership under which they have
-  // The process has joined a running job and has not received the model yet. If the replica is in
-  // the program's memory, the workers run before that, so `started` does not imply having a model.
+  Generation started_under;  // the latest generation in which its workers have run
+  // The process has joined a running job and has not received the model yet. If the training code
+  // keeps the model in its own memory, the workers run before it arrives, so `started` does not
+  // imply having a model.
   bool awaits_model = false;
   bool over = false;              // the job has ended for it
-  bool fenced = false;            // the others have removed it while it was alive
+  bool fenced = false;            // the others have expelled it while it was alive
   std::optional<Instant> died{};  // when it was killed
-  bool asked_to_leave = false;
-  bool left = false;
+  bool asked_to_leave = false;    // the test has asked it to leave the job gracefully
+  bool left = false;              // it has done so
 };
 
 class Watch {
  public:
+  // The job should train for `epochs` epochs of `examples` examples each.
   Watch(uint32_t epochs, uint64_t examples) : epochs_(epochs), examples_(examples) {}
 
   Life& born(NodeId node);  // registers a new process of the node
@@ -49,16 +51,18 @@ class Watch {
   Life& life(NodeId node) { return *now_.at(node.value); }
   const Life& life(NodeId node) const { return *now_.at(node.value); }
   const std::vector<std::unique_ptr<Life>>& lives() const { return lives_; }
+  // Whether this very process, and not another one of its node, is in the membership.
   static bool present(const Life& who, const Membership& membership);
-  // Returns a state machine to add to the node, which passes the node's internal notices, such as
-  // membership changes, to heard().
+  // Returns a state machine that the test adds to the node to listen in on it. It passes each
+  // Notice, a message between the node's state machines such as a membership change, to heard().
   std::unique_ptr<StateMachine> ear(Life& life);
-  // Runs the worker's code, and records the blocks that it is assigned and reports as done.
+  // Runs the worker's code `main`, and records the blocks that it is assigned and reports as done
+  // through `port`, the worker's interface to its node.
   void run(WorkerPort& port, Life& life, const std::function<void(WorkerPort&)>& main);
 
-  // The first error; empty: none.
+  // Describes the first check that has failed. It is empty if none has.
   const std::string& wrong() const { return wrong_; }
-  bool finished() const { return finished_; }
+  bool finished() const { return finished_; }  // the job has reported its final results
   // The job shut down gracefully before its end, because only nodes remained that had been asked to
   // leave.
   bool early() const { return early_; }
@@ -66,19 +70,22 @@ class Watch {
   bool given_up() const { return given_up_; }
   // Declares that the test makes this node's workers throw an exception.
   void expect_throws_of(NodeId node) { throwing_ = node; }
-  // Whether the job is over for some node that will not be restarted. The job then cannot start
-  // again from scratch either.
+  // Whether the job has ended for some node that was not expelled and did not leave. Such a node is
+  // not restarted, so the job cannot start again from scratch.
   bool anyone_stays_away() const;
   // Whether any process that has trained is still running.
   bool anyone_knows() const;
-  double first_loss() const { return first_loss_; }
-  double loss() const { return loss_; }
-  // Rows that nodes have reported as rolled back or reset, because all their copies were gone.
+  double first_loss() const { return first_loss_; }  // of the first epoch
+  double loss() const { return loss_; }              // of the last epoch
+  // The number of rows of parameters that nodes have set back to a checkpoint or to their initial
+  // values, because all nodes that stored them had failed.
   uint64_t rows_lost() const { return rows_lost_; }
   uint64_t views() const { return views_.size(); }  // the number of distinct memberships
-  std::function<void(Life&)> on_over;
-  std::function<void()> on_membership;  // called before a new membership is checked
-  std::function<void()> on_motion;      // called at each event of a membership change
+  std::function<void(Life&)> on_over;               // called when the job ends for a process
+  std::function<void()> on_membership;              // called before a new membership is checked
+  // Called at each notice of a process that has a membership, except for the end of the job. These
+  // notices mark the stages of a membership change.
+  std::function<void()> on_motion;
 
   // Forgets the history, because all processes have failed and the job starts from scratch.
   void begin_anew();
@@ -89,28 +96,32 @@ class Watch {
   void block_told(const Life& life, uint32_t pass, const BlockDone& done);
   void block_given(const Life& life, uint32_t pass, uint32_t block);
 
-  // For training code that works on copies of rows (Run::blocks()). Its blocks are never aborted,
-  // so they count as done once they begin.
+  // Called by training code that loops over Run::blocks() and works on its own copies of the
+  // parameters. A membership change never aborts its blocks, so they count as done once they begin.
   void block_begun(const Life& life, uint32_t epoch, uint32_t block);
-  // The listener of all processes.
+  // Receives the events of all processes, and checks those that end an epoch or the job.
   void on_event(const RunEvent& event);
 
  private:
+  // These two check the results of an epoch and of the whole job.
   void epoch(const EpochRecord& record);
   void finished(const RunFinished& result);
+  // Whether a process in this membership has trained and has the model.
   bool anyone_has_worked(const Membership& membership) const;
+  // Whether a member other than the node `throwing_` has trained and is still running.
   bool anyone_works() const;
   const uint32_t epochs_;
   const uint64_t examples_;
   std::vector<std::unique_ptr<Life>> lives_;
-  std::map<uint32_t, Life*> now_;                     // by node
+  std::map<uint32_t, Life*> now_;                     // the latest process of each node
   std::map<uint32_t, std::vector<std::byte>> views_;  // encoded memberships, by generation
+  // Which process has completed a block.
   struct Done {
     const Life* by = nullptr;
     Generation under;  // the membership that it had then
   };
   std::map<std::pair<uint32_t, uint32_t>, Done> done_;  // by pass and block
-  std::optional<NodeId> throwing_;
+  std::optional<NodeId> throwing_;                      // see expect_throws_of()
   bool finished_ = false;
   bool early_ = false;
   bool given_up_ = false;

@@ -1,9 +1,11 @@
 // Lets one oracle (a test that checks a guarantee) run on dense and sparse tables of parameters,
-// with or without an optimizer.
+// with or without an optimizer. A dense table has the keys 0 to n - 1. In a sparse table any 64-bit
+// number is a key, and a row is created when it is first used.
 //
-// The oracles number their rows from 0 and count by adding to them. In a dense table a row's number
-// is its key. For a sparse table, these classes translate the numbers to scattered 64-bit keys. For
-// a table with SGD, they turn an addition into the gradient that has the same effect.
+// The oracles number their rows from 0 and use the values in the rows as counters, to which workers
+// add. In a dense table a row's number is its key. For a sparse table, these classes translate the
+// numbers to scattered 64-bit keys. For a table whose optimizer is SGD, they turn an addition into
+// the gradient that has the same effect.
 #pragma once
 
 #include <cstdint>
@@ -15,12 +17,15 @@
 namespace hemiola::oracle {
 
 // The key of row `number`. The sparse keys include the smallest and the largest one, keys that
-// differ only in their upper half, and keys that share a partition.
+// differ only in their upper half, and keys that share a partition (a group of rows that is stored
+// on one node).
 Key key_of(const TableSpec& spec, uint64_t number);
 
-// The rows with the numbers below `count`, as their owners have them. A row that a sparse table has
-// not created has its initial value. Throws Violation if a row has two owners, if a row of a dense
-// table has none, or if there are other rows. REQUIRES: nothing has changed since a barrier.
+// The rows with the numbers below `count`, as their owners have them. A row's owner is the node
+// that holds its authoritative value, and `nodes` has the tables of each node. A row that a sparse
+// table has not created has its initial value. Throws Violation, the exception for a failed check,
+// if a row has two owners, if a row of a dense table has none, or if there are other rows.
+// REQUIRES: nothing has changed since a barrier.
 std::vector<std::vector<float>> owned_rows(const std::vector<TableSet*>& nodes, TableId table,
                                            uint32_t count);
 
@@ -32,18 +37,20 @@ class NumberedClient {
 
   NumberedClient(TableSet& tables, WorkerPort& port) : client_(tables, port) {}
 
-  // For the calls that name no rows.
+  // Gives access to the methods of Client that take no keys.
   Client* operator->() { return &client_; }
   const Client* operator->() const { return &client_; }
 
   // Rows may be changed in place only if the table has no optimizer.
   bool writes_in_place(TableId table) { return spec(table).optimizer.adds(); }
 
+  // Copies the rows to `out`.
   void pull(TableId table, Numbers numbers, std::span<float> out) {
     client_.pull(table, keys(table, numbers), out);
   }
   // Adds `deltas` to the rows.
   void push(TableId table, Numbers numbers, std::span<const float> deltas);
+  // rows() and row() give pointers to the rows instead of copies.
   void rows(TableId table, Numbers numbers, Access access, std::span<float*> out) {
     client_.rows(table, keys(table, numbers), access, out);
   }

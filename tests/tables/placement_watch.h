@@ -1,6 +1,8 @@
-// Inspects the parameter tables of all simulated nodes after every event. At most one node at a
-// time may hold a row *exclusively*, that is, change it without telling others. Cached copies may
-// exist only as long as the table's placement (its policy for caching and moving rows) allows.
+// A checker for tests in the simulator. After every event, such as a message or a timer, it
+// inspects a table, which is a matrix of parameters whose rows are distributed over the nodes. At
+// most one node at a time may hold a row *exclusively*, that is, change it without telling others.
+// Cached copies may exist only as long as the table's placement (its policy for caching and moving
+// rows) allows.
 #pragma once
 
 #include <cstdint>
@@ -9,13 +11,14 @@
 
 #include "tests/tables/sweep.h"
 
+// This namespace holds the tests of tables under random faults.
 namespace hemiola::storm {
 
 class Watch {
  public:
-  using Nodes = oracle::SimulatedJob::Nodes;
+  using Nodes = oracle::SimulatedJob::Nodes;  // each node's part of the tables
 
-  // Watches the rows with the numbers below `rows` (numbered_rows.h).
+  // Watches the rows that the test numbers 0 to `rows` - 1. numbered_rows.h gives their keys.
   Watch(TableId table, const TableSpec& spec, uint32_t rows);
 
   // Throws Violation if two nodes hold a row exclusively. A node gets a row only in an event of
@@ -23,26 +26,26 @@ class Watch {
   // to kRowsPerEvent rows.
   void after_event(const Nodes& nodes, NodeId active);
 
-  // Call it when nothing is in flight: exactly one node holds each row exclusively.
+  // Checks that exactly one node holds each row exclusively. Call it when no message is in flight.
   void one_holder_each(const Nodes& nodes) const;
   // Checks that no node has more than `most` cached rows.
   void copies_at_most(const Nodes& nodes, uint32_t most) const;
 
   uint64_t moves() const { return moves_; }  // how often a row's exclusive holder has changed
-  // The peak number of cached rows on all nodes together.
+  // The peak number of cached rows on all nodes together. They are counted only now and then.
   uint64_t copies() const { return copies_; }
 
  private:
   static constexpr size_t kRowsPerEvent = 16;
 
-  // Throws Violation if there are two.
+  // Throws Violation if two nodes hold the row exclusively.
   std::optional<NodeId> exclusive_holder(const Nodes& nodes, uint32_t row) const;
   uint32_t copies_on(const TableSet& node) const;
 
   TableId table_;
   std::vector<Key> keys_;                       // by row
   std::vector<std::optional<NodeId>> holders_;  // by row: the last exclusive holder
-  std::vector<uint32_t> next_row_;              // by node
+  std::vector<uint32_t> next_row_;              // by node: the row at which its checks continue
   uint64_t events_ = 0;
   uint64_t moves_ = 0;
   uint64_t copies_ = 0;

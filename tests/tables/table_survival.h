@@ -1,12 +1,14 @@
-// Runs random updates on tables whose nodes fail, leave and join, and checks afterwards which
-// updates the rows contain. A *generation* is the time between two changes of the set of nodes.
-// Rows are owned and backed up in groups called *partitions*, and a partition's *home* is the node
-// that should own it.
+// A test harness that runs random updates on a distributed table (a matrix of parameters) in the
+// simulator while nodes fail, leave and join, and checks afterwards which updates the rows contain.
+// A *generation* is the time between two changes of the set of nodes. Rows are owned and backed up
+// in groups called *partitions*, and a partition's *home* is the node that should own it when the
+// load is balanced.
 //
-// A row has a cell for each worker that ever exists. A worker adds 1 to its own cell, by pushes and
-// in place, so each cell shows how many updates of that worker the row contains. All updates of a
-// node that has not failed must be there once. A failed node may lose those that were not
-// *secured*, that is, confirmed by Client::secure() to be in the backups.
+// A row has a *cell* (one float) for each worker that ever exists. A worker adds 1 to its own cell,
+// either by a *push*, which sends an update, or directly through a pointer to the row. So each cell
+// shows how many updates of that worker the row contains. All updates of a node that has not failed
+// must be there exactly once. A failed node may lose those that were not *secured*, that is,
+// confirmed by Client::secure() to be in the backups.
 #pragma once
 
 #include <cstdint>
@@ -20,7 +22,7 @@
 
 namespace hemiola::survival {
 
-using oracle::Violation;
+using oracle::Violation;  // the exception that reports a broken guarantee
 
 struct Scenario {
   uint64_t seed = 1;
@@ -34,7 +36,8 @@ struct Scenario {
   // Steps between two barriers; 0: no barriers.
   uint32_t barrier_every = 0;
   bool secures = false;  // workers call Client::secure() now and then
-  // Partitions are not copied while workers train, as in a job that is short of memory.
+  // Partitions are not copied to new owners or backups while workers train, as in a job that is
+  // short of memory.
   bool pauses_copying = false;
   // Updates that a node's workers made at least this long before it failed must survive.
   Duration lag = seconds(1e6);
@@ -46,19 +49,20 @@ struct Scenario {
   TableSetup make_setup() const;
 };
 
-// A process through all generations: its name stays, and its rank changes.
+// One process of the job. Its `name` stays the same through all generations, whereas its rank (its
+// index among the current members) changes.
 struct ClusterNode {
   uint32_t name = 0;    // no other process has it; it determines the workers' cells
   uint32_t number = 0;  // its NodeId; a node that rejoins has its old number and a new name
   std::unique_ptr<TableSet> tables;  // null before its first generation
 };
 
-// What was added to a cell of a row, and how much of it may be missing.
+// How much was added to a cell of a row, and how much of it may be missing.
 struct Count {
   int64_t added = 0;
-  int64_t in_call = 0;        // by a push that has not returned yet
+  int64_t in_call = 0;        // being added by a push that has not returned yet
   int64_t secured = 0;        // this much of `added` survives the failure of the worker's node
-  int64_t may_lack = 0;       // because a node has failed
+  int64_t may_lack = 0;       // this much of `added` may be missing, because a node has failed
   std::vector<Instant> when;  // times of `added`, if Scenario::lag is set
 };
 
@@ -70,25 +74,26 @@ class SimulatedCluster {
     bool finished = false;  // all workers have finished
     // Why the simulation could not continue, if it got stuck.
     std::string stuck;
-    uint64_t events = 0;
+    uint64_t events = 0;  // how many the simulator has processed
   };
+  // Makes the process with this ClusterNode::name fail at the time `at`.
   struct Kill {
     uint32_t name = 0;
     Instant at;
-    bool once_started = false;  // not before workers run
+    bool once_started = false;  // delay the failure until the workers have started
   };
   // Runs one generation of all present nodes, with these failures. It ends at `end` even if the
   // workers have not finished, and then the failed nodes are removed. Throws Violation.
   Ending run_generation(sim::WorldOptions world, const std::vector<Kill>& kills, Instant end);
-  // Runs a generation to its end, and the further ones that the tables request (RebalanceReady) in
-  // order to change owners. Afterwards every partition is at its home and has all its copies.
-  // Throws Violation.
+  // Runs a generation to its end, and a further one if the tables request it (RebalanceReady),
+  // because partitions change owners only when a generation begins. Afterwards every partition is
+  // at its home and has all its copies. Throws Violation.
   void run_until_balanced(const sim::WorldOptions& world);
   // Runs one more generation without work. Then every row must have one owner and the right values,
   // and its backup must be equal to it.
   void check_rows(sim::WorldOptions world);
 
-  // These change the membership of the next generation.
+  // These change the set of nodes of the next generation.
   void join();
   void rejoin(uint32_t number);
   void leave(uint32_t name);  // gracefully: it takes part until it has handed over its rows
@@ -96,7 +101,9 @@ class SimulatedCluster {
   // True if this node must not fail, because rows would be lost. Nodes form a ring in which each
   // backs up its neighbour, and one of its neighbours has gone since all rows last had two copies.
   bool is_needed(uint32_t name) const;
+  // Whether Scenario::newcomers allows another process to join.
   bool has_newcomer() const { return next_name_ < scenario_.nodes + scenario_.newcomers; }
+  // Sets the number of steps of each worker in the following generations.
   void shorten(uint32_t clocks) { scenario_.clocks = clocks; }
 
   const Scenario& scenario() const { return scenario_; }
@@ -104,8 +111,8 @@ class SimulatedCluster {
   // The number of members and leaving nodes.
   uint32_t parties() const { return static_cast<uint32_t>(members_.size() + leavers_.size()); }
   uint32_t generations() const { return generation_; }
-  uint64_t lost() const { return lost_; }  // rows that no node had, in total
-  uint64_t reads() const { return reads_; }
+  uint64_t lost() const { return lost_; }    // rows that no node had, in total
+  uint64_t reads() const { return reads_; }  // reads of rows that were checked
   // How much the protocol stores besides rows: the peak on any node, and what remained on all nodes
   // together at the end of the last generation.
   const TableStateMachine::Bookkeeping& most() const { return most_; }
@@ -115,20 +122,22 @@ class SimulatedCluster {
   bool started() const { return progress_.started; }
   // Workers ran, and it ended before all partitions were at their homes with all their copies.
   bool cut_short() const { return progress_.started && !(replicated_ && progress_.balanced); }
-  // How many partitions with rows the member of this rank owned when the workers started. Rows
-  // would be a poor measure, because a third of the sparse keys crowd into five partitions.
+  // How many partitions with rows the member of this rank owned when the workers started. Counting
+  // rows would be a poor measure of balance: where the test uses arbitrary 64-bit keys (a sparse
+  // table), a third of them fall into only five partitions.
   uint32_t partitions_owned(uint32_t rank) const;
 
  private:
-  class Worker;
-  class Observer;
+  class Worker;    // makes the random accesses
+  class Observer;  // wraps a node's state machine, and updates Progress from what it reports
 
-  // What the cluster's protocol would know about a generation.
+  // What is known about a generation. In a real job, the protocol that manages the set of nodes
+  // tracks this, but the test runs without that protocol.
   struct Progress {
     bool started = false;          // workers have run
     bool balanced = false;         // they have started with all partitions at their homes
-    bool rebalance_asked = false;  // by the notice RebalanceReady
-    uint32_t need_leavers = 0;     // how many nodes still need the leaving ones
+    bool rebalance_asked = false;  // the tables have requested a new generation (RebalanceReady)
+    uint32_t need_leavers = 0;     // how many nodes still need rows from the leaving ones
   };
 
   Count& count(uint32_t cell, Key row) { return counts_[cell * scenario_.rows + row.value]; }
@@ -136,7 +145,7 @@ class SimulatedCluster {
   // Positions count the members first, and then the leaving nodes.
   ClusterNode& party(uint32_t position);
   uint32_t rank_of(uint32_t name) const;
-  Roster roster() const;
+  Roster roster() const;  // the members' NodeIds by rank
 
   void add_parties(sim::World& world);
   void note_start();

@@ -1,10 +1,12 @@
 // A *sweep* is a test that runs a random simulated job for each of many seeds. These are the
-// choices by which every sweep varies its jobs, besides their work and their faults.
+// choices by which every sweep varies its jobs, in addition to what the workers do and which faults
+// are injected.
 //
-// They lead the parameter tables into rare paths: cache evictions at every step, hashed keys,
-// optimizers, and so many nodes that the workers' step counts are combined along a tree. A seed
-// determines them through a random stream of their own, so a failing job can be run again with one
-// of them turned off and everything else unchanged.
+// They exercise rarely used code of the parameter tables (matrices whose rows are distributed over
+// the nodes): evictions from the cache of rows at every step, hashed keys, optimizers, and so many
+// nodes that the workers' step counts are combined along a tree. The seed determines the choices
+// through a random number generator of their own, so a failing job can be run again with one of
+// them turned off and everything else unchanged.
 #pragma once
 
 #include <cstdint>
@@ -19,12 +21,16 @@ namespace hemiola::oracle {
 struct Variation {
   bool tiny_cache = false;  // the smallest cache, which has two rows
   bool sparse = false;      // rows have scattered 64-bit keys (numbered_rows.h)
-  bool optimizer = false;   // SGD with learning rate 1, so that counts stay exact
+  // The table applies updates with an optimizer instead of just adding them. It is SGD with
+  // learning rate 1, so that the tests can still count updates exactly from the values of a row.
+  bool optimizer = false;
   uint32_t copies = 1;      // the replication factor: how many nodes store each row
   uint32_t many_nodes = 0;  // if not 0, the job has this many nodes with one worker each
 
   // Makes the table sparse and gives it the optimizer, if these were chosen.
   void apply(TableOptions& table) const;
+  // Describes these tables with the chosen cache size and replication factor. `sampling` says how
+  // workers draw random keys, such as negative samples.
   TableSetup setup(std::vector<TableOptions> tables, Sampling sampling = {}) const;
   // For the message of a failure: "tiny cache, sparse, 2 copies".
   std::string describe() const;

@@ -1,6 +1,7 @@
-// A test of which updates a read of a shared table sees. Each update shows who made it and when. In
-// every read, workers check that they see exactly what the synchronisation scheme (such as SSP)
-// promises. A worker's *clock* counts its steps, each of which ends with a *tick*.
+// A test oracle (checker) for which updates a read of a table sees. A table is a matrix of
+// parameters that is distributed over the nodes. Each update shows who made it and when. In every
+// read, workers check that they see exactly what the synchronisation scheme (such as SSP) promises.
+// A worker's *clock* counts its steps, each of which ends with a *tick*.
 //
 // Source: the four conditions for stale synchronous parallel (SSP) in Ho et al. 2013. Each row has
 // a cell for each (worker, clock): an update by worker p at clock c adds 1 to cell (p, c). The Plan
@@ -18,23 +19,26 @@
 
 namespace hemiola::oracle {
 
+// The workload of one test.
 struct Plan {
   uint64_t seed = 1;
   uint32_t nodes = 2;
   uint32_t workers_per_node = 1;
-  uint32_t rows = 8;
+  uint32_t rows = 8;    // in each table
   uint32_t phases = 2;  // separated by barriers
   uint32_t ticks = 4;   // per phase
-  uint32_t pushes = 6;  // of each worker per clock
-  uint32_t reads = 3;   // likewise
+  uint32_t pushes = 6;  // the most updates that a worker makes to a table in one clock
+  uint32_t reads = 3;   // how often a worker reads a table in one clock
   uint32_t rows_per_read = 4;
-  Duration work = microseconds(200);  // at most, between two calls
+  Duration work = microseconds(200);  // the longest random pause between two accesses
   double stall_chance = 0;            // probability that a pause is longer by `stall`
   Duration stall = milliseconds(40);
-  bool sleeps = false;  // workers sleep instead of computing
-  double intents = 0;   // probability that a worker announces rows in advance, truthfully or not
-  std::vector<TableOptions> tables;  // make_setup() fills in their shapes
-  Variation variation;               // further choices, such as a tiny cache or sparse keys
+  bool sleeps = false;  // workers sleep in the pauses instead of computing
+  // The probability that a worker announces in advance which rows it will use, truthfully or not.
+  double intents = 0;
+  // The options of each table, such as its scheme. make_setup() fills in the shapes.
+  std::vector<TableOptions> tables;
+  Variation variation;  // further choices, such as a tiny cache or hashed keys
 
   // A phase has ticks + 1 clocks of work. Cells are numbered through all phases.
   uint32_t clocks_in_phase() const { return ticks + 1; }
@@ -46,6 +50,7 @@ struct Plan {
   // The numbers of the rows to which a worker adds at a clock, in order. They may repeat.
   std::vector<Key> pushed(uint32_t table, WorkerId worker, uint32_t clock) const;
 
+  // The description from which each node creates its tables.
   TableSetup make_setup() const;
 };
 
@@ -63,8 +68,8 @@ class Expected {
   std::vector<float> counts_;
 };
 
-// Notes about all workers. The simulator has one ledger for all. With real processes `clocks` is
-// empty, and the checks that need it are left out.
+// What the workers have observed. In the simulator, which runs all nodes in one process, they share
+// one ledger. With real processes `clocks` is empty, and the checks that need it are left out.
 struct Ledger {
   std::vector<Clock> clocks;  // by worker: its latest clock
   uint64_t reads = 0;         // rows checked
@@ -73,14 +78,17 @@ struct Ledger {
   uint64_t missing_and_extra = 0;
   // By worker: a hash of all that it has read. Filled only if the test has resized it.
   std::vector<uint64_t> hashes;
-  uint64_t staleness_sum = 0;  // over all reads that the clients counted
+  // The sum and the number of the staleness values (lags in clocks) that the tables have measured
+  // for the workers' reads.
+  uint64_t staleness_sum = 0;
   uint64_t staleness_count = 0;
 };
 
 struct Violation : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
-// One worker's whole run. Throws Violation at the first read that breaks the scheme's promise.
+// Performs one worker's part of the plan on its node's `tables`. `port` is the worker's interface
+// to its node. Throws Violation at the first read that breaks the scheme's promise.
 void work(WorkerPort& port, TableSet& tables, const Plan& plan, const Expected& expected,
           Ledger& ledger);
 

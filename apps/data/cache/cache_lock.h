@@ -11,10 +11,11 @@ namespace hemiola {
 
 class CacheLock {
  public:
-  using Say = std::function<void(const std::string&)>;
+  using Say = std::function<void(const std::string&)>;  // shows a message to the user
 
-  // Waits for the lock. `does` describes the holder's activity for the progress messages, which go
-  // to `say` if it is set.
+  // Waits for the lock on the file `path`. Messages that tell the user about the wait go to `say`
+  // if it is set. `does` is the phrase in them for what the holder is doing, such as "fetches the
+  // data".
   CacheLock(const std::string& path, const std::string& does, const Say& say);
   ~CacheLock();
   CacheLock(const CacheLock&) = delete;
@@ -26,7 +27,7 @@ class CacheLock {
   bool wait(const std::string& does, const Say& say) const;  // true if it got the lock
   std::string holder() const;  // the process id that is written in the lock file
 
-  const int file_;
+  const int file_;  // the descriptor of the lock file
   bool held_ = false;
 };
 

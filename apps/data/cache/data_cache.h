@@ -1,13 +1,14 @@
 // Parsing a large text file can take longer than training on it, and the result may not fit into
-// memory. The first run therefore saves the parsed arrays of a data set as files, called its cache.
-// Later runs map these files, and the operating system keeps only the pages in use in memory.
+// memory. The first training run therefore saves the parsed arrays of a data set as files, called
+// its cache. Later runs map these files into memory, and the operating system keeps only the pages
+// in use in memory.
 //
 //   RatingsSplit split;
 //   const uint64_t digest = read_cached(options, cache_source_of_files({path}), run, split,
 //                                       [&](RatingsSplit& into, const Runner& r) { parse(...); });
 //
-// `run` is a Runner, which runs tasks on the caller's threads (files/lines.h), and the returned
-// *digest* is a hash of the parsed data.
+// `run` is a Runner, which runs parts of the work on the caller's threads (files/lines.h), and the
+// returned *digest* is a hash of the parsed data.
 //
 // A cache is rebuilt if the source files or the settings change, or if it is damaged. It is built
 // in a temporary folder and published by a rename, so no run sees an incomplete cache.
@@ -26,10 +27,11 @@
 
 namespace hemiola {
 
-// A visitor for the fields of a data set. A set lists them in a method `void fields(DataFields&
-// f)`, as in `f("user", user), f("names", names)`. Checksums are normally verified when a cache is
-// mapped, but not those of a large array that is listed with f.in_parts("user", user). Its readers
-// must instead call BigArray::check() on each range before they read it.
+// A visitor for the fields of a data set. A data set is a struct that lists them in its method
+// fields(), which takes a DataFields& f, as in `f("user", user), f("names", names)`. Checksums are
+// normally verified when a cache is mapped, but not those of a large array that is listed with
+// f.in_parts("user", user). Its readers must instead call BigArray::check() on each range before
+// they read it.
 class DataFields {
  public:
   virtual ~DataFields() = default;
@@ -89,7 +91,7 @@ class CachePeers {
 
 struct CacheOptions {
   std::string folder;    // holds all caches; empty disables caching
-  std::string settings;  // how the files are parsed; each value has its own cache
+  std::string settings;  // the parser's settings as text; each text has its own cache
   uint64_t from_bytes = uint64_t{64} << 20;  // smaller data are parsed in every run
   uint64_t memory = 0;  // limit on the resident bytes of caches; 0 for no limit
   std::function<void(const std::string&)> say;  // receives progress messages; may be empty
@@ -102,13 +104,15 @@ struct CacheSource {
   std::string version;  // changes when the cache is out of date; empty if unknown
   uint64_t bytes = 0;   // the size of the input, which is compared with CacheOptions::from_bytes
   std::string title;    // shown in progress messages; empty for no messages
-  bool worked_out = false;  // computed from another data set
+  bool worked_out = false;  // derived from another data set, not read from files
 };
-// `source` is what the user has specified, such as a folder or a pattern. If it later matches other
-// files, the same cache gets a new version. If it is empty, the paths are used.
+// For a data set that is read from `files`. `source` is what the user has specified, such as a
+// folder or a glob pattern, and identifies the cache. If it later matches other files, the same
+// cache gets a new version. If it is empty, the paths of the files identify the cache.
 CacheSource cache_source_of_files(const std::vector<std::string>& files, std::string source = "");
-CacheSource cache_source_of_job(const DataOptions& data);  // the files of a job
-// For a data set that is derived from the one with this digest. It gets no digest of its own.
+CacheSource cache_source_of_job(const DataOptions& data);  // for the data files of a job
+// For a data set that is derived from the one with this digest. The derived set gets no digest of
+// its own.
 CacheSource cache_source_of_set(const std::string& name, uint64_t digest, uint64_t bytes);
 
 // A hash of the parsed data. It is the same for equal data, whether or not they are cached.
@@ -125,9 +129,10 @@ inline constexpr const char* kCachePageSums = "page-sums";
 uint64_t map_cache(const std::string& folder, const Runner& run, const VisitFields& visit,
                    bool verify_all = false);
 
-// Renames the complete cache in `unfinished` to `folder`, and removes the other versions, whose
-// paths are `prefix`-VERSION. If the caller holds the CacheLock, the lock for building this cache,
-// it also removes what killed processes have left behind. Throws DiskError.
+// Renames the complete cache in `unfinished` to `folder`, and removes the other versions of that
+// cache, whose paths consist of `prefix`, a hyphen and the version. If the caller holds the
+// CacheLock, the lock for building this cache, it also removes what killed processes have left
+// behind. Throws DiskError.
 void publish_cache(const std::string& unfinished, const std::string& folder,
                    const std::string& prefix, bool holds_lock);
 
@@ -150,7 +155,8 @@ uint64_t read_cached(const CacheOptions& options, const CacheSource& from, const
 
 // Enforces `options.memory` for a mapped set with this many examples. Any thread calls the returned
 // function with the number of examples that it has just read, and the function releases the
-// resident pages whenever the limit may have been reached. It is empty if there is no limit.
+// resident pages whenever the limit may have been reached. The returned function is empty if there
+// is no limit.
 std::function<void(uint64_t read)> memory_limit(const CacheOptions& options, VisitFields fields,
                                                 uint64_t examples);
 

@@ -2,13 +2,17 @@
 //
 // A node that sees the files parses them as usual and offers its cache, which holds the parsed
 // arrays (data_cache.h), to the other nodes. A node that does not see them downloads the whole
-// cache before it trains, verifies every page, and publishes it by renaming a folder. It then
-// offers the cache as well, and later runs reuse it as long as the peers' data have the same digest
-// (hash). Data sets that are derived from the training data are not transferred, because every node
-// can compute them.
+// cache before it trains, verifies the checksum of every memory page of the arrays, and then
+// renames the folder of the download, so that an incomplete cache is never used. It then offers the
+// cache as well, and later runs reuse it as long as the peers' data have the same digest (hash).
+// Data sets that are derived from the training data are not transferred, because every node can
+// compute them.
+//
+// In this example, load() stands for the caller's function that loads the data with the given
+// CacheOptions. Data smaller than `from_bytes` are not cached, and `peers` shares the cache.
 //
 //   RemoteCache remote(exchange, data, [&] { load({.from_bytes = 0, .peers = &remote}); });
-//   load({.peers = &remote});  // calls read_cached()
+//   load({.peers = &remote});  // calls remote.fetch() and remote.offer(), through read_cached()
 //   remote.finish_loading();
 //
 // Thread safety: one thread loads the data while the thread of the FileExchange, which transfers
@@ -40,11 +44,13 @@ class RemoteCache final : public CachePeers {
   RemoteCache(const RemoteCache&) = delete;
   RemoteCache& operator=(const RemoteCache&) = delete;
 
-  // Call this when the data are loaded. Until then, peers wait for a node that sees the files.
+  // Call this when the data are loaded. Until then, if this node sees the files, peers that ask for
+  // its cache are told to wait.
   void finish_loading() { loaded_ = true; }
 
-  // Fills the data set from another node's cache and returns its digest. `run` is a parallel for
-  // loop, and `visit` enumerates the fields of the data set.
+  // Fills the data set from another node's cache and returns its digest. Returns nothing if this
+  // node has to read the files itself. `run` is a parallel for loop, and `visit` enumerates the
+  // fields of the data set.
   std::optional<uint64_t> fetch(const CacheOptions& options, const Runner& run,
                                 const VisitFields& visit) override;
   // Lets peers download the cache in `folder`.

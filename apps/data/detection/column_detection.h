@@ -1,5 +1,5 @@
-// Collects statistics about one column in the first lines of a file, from which format detection
-// infers what the column holds.
+// Collects statistics about one column in the first lines of a file, from which the automatic
+// detection of the file's format infers what the column holds, such as ids, ratings or text.
 #pragma once
 
 #include <string>
@@ -22,26 +22,28 @@ class DetectedColumn {
 
   // The following hold if at least 90 % of the lines have such a value, so a few may be malformed.
   bool are_numbers() const { return most(numbers_); }
-  // Short values that are not fractional numbers.
+  // Values of at most 100 characters that are not fractional numbers.
   bool are_ids() const { return most(ids_); }
   // Formatted numbers such as `12.3%`, `$18.57` and `1,234`.
   bool are_amounts() const { return most(amounts_); }
   bool are_dates() const { return most(dates_); }
   // Dates with a time of day.
   bool are_moments() const { return most(moments_); }
-  // Seconds since 1970, or thousandths of them.
+  // Seconds or milliseconds since 1970.
   bool are_unix_times() const { return most(unix_times_); }
-  // Sentences.
+  // Text with at least three spaces or more than 100 characters.
   bool is_prose() const { return most(texts_); }
 
-  // There are at least two distinct values, and each occurs in many lines.
+  // The values look like class labels: there are at least 50 lines and 2 to 20 distinct values,
+  // which occur in at least 5 lines on average.
   bool are_classes() const;
-  // Nearly every line has a different value.
+  // The values seem to identify their lines: there are at least 50 lines, and at least 90 % as many
+  // distinct values.
   bool are_names() const;
-  // More than 1 % of the numbers have a magnitude above 100, which is too large for a rating scale,
-  // so they are probably counts.
+  // Whether the values go beyond (pass) any scale of ratings, and so are probably counts: more than
+  // 1 % of the lines have a number with a magnitude above 100.
   bool pass_scale() const { return 100 * beyond_scale_ > lines_; }
-  // The value that all lines share, if there are many lines. Otherwise it is empty.
+  // The value that all lines share, if there are at least 50 lines. Otherwise it is empty.
   std::string_view always() const;
   bool has(std::string_view value) const { return counts_.contains(value); }
   bool shares_value_with(const DetectedColumn& other) const;

@@ -1,4 +1,5 @@
-// Parses the values that people write into table cells: amounts, dates and missing values.
+// Parses the values that people write into the cells of a data file such as a CSV file: numbers,
+// dates and missing values.
 #pragma once
 
 #include <cstdint>
@@ -10,17 +11,18 @@ namespace hemiola {
 // Whether the cell is empty or contains `NA`, `?` or a similar placeholder.
 bool is_missing(std::string_view text);
 
-// Parses a number, including forms such as `1,234.50`, `$18.57` and `12.3 %`.
+// Parses a number, including forms such as `1,234.50`, `$18.57` and `12.3 %`. A currency or percent
+// sign is ignored, so the last gives 12.3. Returns false if the text is not a number.
 bool read_amount(std::string_view text, float& value);
 
 enum class DateOrder : uint8_t { year_first, month_first, day_first };
 
 struct Date {
-  int32_t day = 0;       // since 1970-01-01
-  uint32_t month = 1;    // from 1
+  int32_t day = 0;       // days since 1970-01-01
+  uint32_t month = 1;    // January is 1
   uint32_t weekday = 1;  // Monday is 1
   uint32_t hour = 0;
-  bool has_time = false;
+  bool has_time = false;  // the text has a time of day, from which `hour` is taken
 };
 
 // Whether the text is three numbers of which one could be a year, optionally followed by a time.

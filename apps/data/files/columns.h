@@ -1,6 +1,6 @@
-// Decides which columns of a delimited file hold the fields that a reader needs. The setting
-// data.columns takes precedence, then conventional names in the header line, and finally the order
-// of the columns.
+// Decides which columns of a delimited file, such as a CSV file, hold the fields that a loader of
+// training data needs. The user's choice in the setting data.columns takes precedence, then
+// conventional names in the header line, and finally the order of the columns.
 #pragma once
 
 #include <cstdint>
@@ -14,11 +14,11 @@
 
 namespace hemiola {
 
-// A field that a reader needs, such as "user" or "rating".
+// A *role* is a field that a loader needs, such as "user" or "rating".
 struct ColumnRole {
   std::string_view name;
-  // Conventional column names for it, best first, in lower case and without "id". So `user` also
-  // matches User-ID. A leading `*` matches any prefix, as in `*score`.
+  // Conventional column names for it, separated by spaces, best first, in lower case and without
+  // "id". So `user` also matches User-ID. A leading `*` matches any prefix, as in `*score`.
   std::string_view usual;
   bool number = false;  // its values are numeric
   bool needed = true;   // false if a file may lack this column
@@ -40,9 +40,10 @@ struct Columns {
   // How a line is split into columns, for example by which separator.
   RecordForm form;
   uint64_t heading = 0;        // the header's line number, from 1; 0 if there is none
-  size_t count = 0;            // columns of the first record
+  size_t count = 0;            // the number of columns in the first record (line)
   std::vector<size_t> places;  // the column index of each role, or kNone if it is absent
-  // For each role, its name in the header or else the role's name. Empty for an optional column.
+  // For each role, its name in the header or else the role's name. It is empty if expected() should
+  // omit the role, as for the rating in a file of clicks.
   std::vector<std::string> names;
   bool by_name = false;  // all required columns were identified by their names
 
@@ -53,8 +54,9 @@ struct Columns {
 };
 
 // `head` is the beginning of the file, `asked` is the setting data.columns, and `path` is used in
-// errors. `like` gives the columns of a related file, such as the training file; they apply if only
-// that file has a header. Throws Error if data.columns names a column that the file does not have.
+// errors. `like` gives the columns of a related file, such as the training file; they are used if
+// that file has a header, this one has none, and both have equally many columns. Throws Error if
+// data.columns names a column that the file does not have.
 Columns find_columns(std::string_view head, std::span<const ColumnRole> roles,
                      const ColumnNames& asked, const std::string& path,
                      const Columns* like = nullptr);
@@ -73,8 +75,8 @@ std::string plain_word(std::string_view name);
 // Whether the name denotes a time, as `timestamp` and `order_date` do.
 bool is_time_name(std::string_view name);
 
-// Returns the index of the column whose name in the header line `heading` matches `words` (see
-// ColumnRole::usual), or Columns::kNone.
+// Returns the index of the column whose name in the header line `heading` matches `words` (a list
+// of names as in ColumnRole::usual), or Columns::kNone.
 size_t place_by_usual_name(const std::vector<std::string>& heading, std::string_view words);
 
 // Returns the index of the column that data.columns.ROLE selects by name or by number. `column` is

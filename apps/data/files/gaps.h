@@ -1,5 +1,6 @@
-// Records where a file has empty lines and comments. A program that writes one output line per
-// record can use this to keep its output aligned with the input.
+// Finds the *gaps* of a data file, which are its empty lines and comment lines. Every other line is
+// a *record*. A program that writes one output line per record can use the gaps to keep its output
+// aligned with the input.
 #pragma once
 
 #include <cstdint>
@@ -12,15 +13,17 @@
 namespace hemiola {
 
 struct Gaps {
-  std::vector<uint64_t> at;  // for each such line, the number of records before it
+  std::vector<uint64_t> at;  // for each gap, the number of records before it
   uint64_t records = 0;      // the number of records (lines with data) in the text
-  bool comments = true;      // false for knowledge-graph triples, whose files have no comments
+  // Whether the format has comments. Files of knowledge-graph triples have none.
+  bool comments = true;
 
-  void add(const Gaps& next);  // appends the gaps of the following text
+  void add(const Gaps& next);  // appends the gaps of the next piece of the same file
 };
 
 // Finds the gaps in `text`. `form` describes its format, such as the separator of columns. Leave it
-// unset for LIBSVM files, in which any # begins a comment.
+// unset for LIBSVM files, in which any # begins a comment. With a `form`, comment lines count as
+// gaps only if `comments` is true.
 Gaps gaps_in(std::string_view text, const std::optional<RecordForm>& form, bool comments = true);
 
 }  // namespace hemiola

@@ -1,4 +1,5 @@
-// Presents a JSON Lines file as CSV, with the keys as its header, so that all readers accept it.
+// Presents a JSON Lines file as CSV, with the keys as its header, so that all code that reads
+// training data from CSV files accepts it too.
 #pragma once
 
 #include <memory>
@@ -8,11 +9,11 @@
 
 namespace hemiola {
 
-// A Source is a stream of a file's bytes. `head` is the beginning of the file, already read from
-// `rest`, and the keys in it become the columns. Each input line gives one output line, so the
-// header makes all line numbers larger by one. A line that is not an object becomes a single
-// column. If the first line is not an object, this returns nullptr and leaves both arguments
-// unchanged.
+// A Source is a stream of a file's bytes. `head` is the beginning of the file, which has already
+// been read, and `rest` delivers the remainder. The keys that occur in `head` become the columns.
+// Each input line gives one output line, so the header makes all line numbers larger by one. A line
+// that is not an object becomes a CSV line with a single field, which holds its text. If the first
+// line is not an object, this returns nullptr and leaves both arguments unchanged.
 std::unique_ptr<Source> json_lines(std::string& head, std::unique_ptr<Source>& rest);
 
 }  // namespace hemiola

@@ -43,19 +43,20 @@ std::string line_error_text(const std::string& path, uint64_t lines_before, cons
 [[noreturn]] void throw_line_error(const std::string& path, uint64_t lines_before,
                                    const LineError& error);
 
-// The hint that is appended to the error for a malformed line.
+// The hint that is appended to the error for a malformed line. It names the setting to use.
 inline constexpr std::string_view kSkipBad = "; data.skip_bad=true skips such lines";
 
 // The base class for the result of parsing one chunk, which is called a part.
 struct PartLines {
-  uint64_t before = 0;  // the number of lines before this part; valid in append()
-  uint64_t lines = 0;
+  uint64_t before = 0;             // lines before this part; parse_lines() sets it before `append`
+  uint64_t lines = 0;              // lines in this part
   std::optional<LineError> error;  // the error at which parsing stopped
-  uint64_t skipped = 0;            // lines that could not be read
+  uint64_t skipped = 0;            // malformed lines that were skipped
   std::optional<LineError> first_skipped;
   Gaps gaps;  // where empty lines and comments are; filled only if SkippedLines::gaps is set
 
-  // Records a malformed line. Returns false if parsing must stop because `skips_bad` is not set.
+  // Records a malformed line. If `skips_bad` is set, the line counts as skipped. Otherwise it
+  // becomes `error`, and the result is false because parsing must stop.
   bool skip(LineError wrong, bool skips_bad);
 };
 
@@ -66,7 +67,8 @@ struct SkippedLines {
   std::optional<Gaps> gaps;  // set it before parsing to record empty lines and comments
 
   void add(const std::string& path, const PartLines& part);
-  // For the description of the data: "; skipped 3 lines, first FILE:17: expected ...".
+  // A clause for the description of the data set that the user sees: "; skipped 3 lines, first
+  // FILE:17: expected ...".
   std::string text() const;
 
   // Lists the fields that are saved when the parsed data are cached on disk.
@@ -91,8 +93,9 @@ class TextBuffer {
   size_t capacity_ = 0;
 };
 
-// Splits a source at line ends, or for Cut::words also at blanks. Every chunk but the last ends
-// with a newline or a blank. A JSON Lines file is converted to CSV (json_lines.h).
+// Reads a file and splits it into chunks at line ends, or for Cut::words also at blanks. Every
+// chunk but the last ends with a newline or a blank. A JSON Lines file is converted to CSV
+// (json_lines.h).
 class Chunks {
  public:
   static constexpr size_t kChunkBytes = 512 << 10;
@@ -135,11 +138,11 @@ class Chunks {
   uint64_t added_lines_ = 0;
 };
 
-// A batch of chunks, which is read while the previous batch is parsed. A read error is stored
-// instead of thrown, so that errors in earlier lines are reported first.
+// A Wave is a batch of chunks, which is read while the previous batch is parsed. A read error is
+// stored instead of thrown, so that errors in earlier lines are reported first.
 struct Wave {
   std::vector<TextBuffer> chunks;
-  size_t filled = 0;
+  size_t filled = 0;  // how many of `chunks` hold text
   std::exception_ptr failure;
 
   void read_from(Chunks& from) noexcept;

@@ -1,4 +1,4 @@
-// The .npy format, version 1.0, for numpy.load: a magic text, a header in the form of a Python
+// The .npy format, version 1.0, for numpy.load: a magic string, a header in the form of a Python
 // dictionary, padding up to a multiple of 64 bytes, and the data.
 //
 // Source: numpy.lib.format, "NPY format".
@@ -34,7 +34,7 @@ class NpyWriter {
   uint64_t bytes_ = 0;
 };
 
-// The bytes that precede the data: the magic text, the header and the padding.
+// The bytes that precede the data: the magic string, the header and the padding.
 std::string npy_header(uint64_t rows, uint64_t columns);
 
 }  // namespace hemiola

@@ -1,4 +1,4 @@
-// Numbers in text, read without locale, allocation or exceptions.
+// Parses numbers in text, without locale, allocation or exceptions.
 //
 // Each parse function returns a pointer to the character after the number. It returns nullptr, and
 // leaves `out` undefined, if there is no number at `at` or it is out of range. `end` is the end of
@@ -45,8 +45,8 @@ inline uint32_t value_of(uint64_t v, unsigned n) {
   return static_cast<uint32_t>((low + high) >> 32);
 }
 
-// Appends digits to `out` one at a time. It is used near the end of the text, and after the first
-// eight digits.
+// Reads digits one at a time, and appends them to the decimal number in `out`. It is used near the
+// end of the text, and after the first eight digits.
 inline const char* parse_digits(const char* at, const char* end, uint64_t& out) {
   while (at != end && is_digit(*at)) {
     const auto digit = static_cast<uint64_t>(*at - '0');
@@ -57,7 +57,7 @@ inline const char* parse_digits(const char* at, const char* end, uint64_t& out) 
   return at;
 }
 
-// A non-negative integer without a sign.
+// Parses a non-negative integer without a sign.
 inline const char* parse_uint(const char* at, const char* end, uint64_t& out) {
   if (end - at >= 8) {
     const uint64_t v = load_8(at);
@@ -74,7 +74,7 @@ inline const char* parse_uint(const char* at, const char* end, uint64_t& out) {
 // The general case: accepts what std::from_chars does, and also a leading +.
 const char* parse_float_slowly(const char* at, const char* end, float& out);
 
-// A finite decimal number, rounded to double and then to float.
+// Parses a finite decimal number, which is rounded to double and then to float.
 inline const char* parse_float(const char* at, const char* end, float& out) {
   constexpr uint64_t kPower[] = {1, 10, 100, 1000, 10'000, 100'000, 1'000'000, 10'000'000};
   constexpr uint64_t kEight = 100'000'000;
@@ -109,7 +109,7 @@ inline const char* parse_float(const char* at, const char* end, float& out) {
     }
   }
   if (*p == 'e' || *p == 'E') return parse_float_slowly(at, end, out);
-  // Both are exact as doubles, so the quotient is rounded once.
+  // `digits` and `scale` are exact as doubles, so the quotient is rounded once.
   if (digits >> 53) return parse_float_slowly(at, end, out);
   const double value = static_cast<double>(digits) / scale;
   out = static_cast<float>(minus ? -value : value);

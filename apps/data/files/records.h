@@ -1,4 +1,5 @@
-// Splits delimited text, such as CSV and TSV, into records and columns.
+// Splits delimited text, such as CSV and TSV, into records and columns. A *record* is one row of
+// the data, usually one line.
 //
 // A RecordForm says which separator a file uses and whether it uses quotes. If it does, a column
 // may be quoted as in RFC 4180. It may then contain separators and line breaks, and "" stands for
@@ -19,9 +20,9 @@ namespace hemiola {
 
 struct RecordForm {
   // A tab, ',', ';' or '|' is the separator itself. Two values are special: ' ' stands for any run
-  // of blanks, and ':' for the two characters "::".
+  // of blanks (spaces or tabs), and ':' for the two characters "::".
   char separator = ' ';
-  bool quotes = false;
+  bool quotes = false;  // whether columns may be quoted
 
   bool operator==(const RecordForm&) const = default;
 };
@@ -34,12 +35,13 @@ class RecordReader {
   RecordReader(std::string_view text, const RecordForm& form, uint64_t lines = 0)
       : text_(text), form_(form), lines_(lines) {}
 
-  // Advances to the next record and invalidates the views of the previous one. False at the end.
+  // Advances to the next record and invalidates the string views of the previous one. Returns false
+  // at the end of the text.
   bool next();
 
   // The columns of the current record, trimmed and unquoted.
   std::span<const std::string_view> columns() const { return columns_; }
-  std::string_view text() const { return record_; }           // verbatim
+  std::string_view text() const { return record_; }           // the current record, verbatim
   uint64_t line() const { return line_; }                     // where the record begins, from 1
   uint64_t lines() const { return lines_; }                   // read so far
   size_t end() const { return std::min(at_, text_.size()); }  // the offset after the record

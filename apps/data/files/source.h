@@ -17,6 +17,7 @@ class MissingFile : public Error {
   using Error::Error;
 };
 
+// The compression format of a file.
 enum class Packing : uint8_t { none, gzip, zstd, bzip2 };
 
 // Detects the compression from `head`, the beginning of the file. Four bytes are enough.
@@ -38,7 +39,7 @@ std::unique_ptr<Source> open_source(const std::string& path);
 
 // Expands a comma-separated list of paths. A folder stands for its files, and `*`, `?` and `[...]`
 // work as in a shell. Matches are sorted by name, and empty files are omitted. If there are several
-// files, documentation such as README is omitted too, and is listed in `left_out`. Throws
+// files, documentation files such as README are omitted too, and are listed in `left_out`. Throws
 // MissingFile if no file is left.
 std::vector<std::string> listed_files(const std::string& list,
                                       std::vector<std::string>* left_out = nullptr);

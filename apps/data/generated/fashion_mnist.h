@@ -14,17 +14,19 @@ struct FashionMnist {
   Images train, test;
 };
 
-// The paths of the image files. The label files are in the same folder.
+// The paths at which the package installs the training and the test images. The label files are in
+// the same folder.
 std::string fashion_mnist_train();
 std::string fashion_mnist_test();
 
 // Throws Error, which names the package, if the image file at the path `images` is missing.
 void require_fashion_mnist(const std::string& images);
 
-// Throws like require_fashion_mnist() and read_images().
+// Reads the installed files. Throws Error if one of them is missing or malformed.
 FashionMnist read_fashion_mnist();
 
-// Writes uncompressed IDX files under their published names, and creates the folder if necessary.
+// Writes `data` as uncompressed IDX files (the binary format of MNIST) with the names of the
+// original files, such as train-images-idx3-ubyte. Creates the folder if necessary.
 void write_fashion_mnist(const std::string& folder, const FashionMnist& data);
 
 }  // namespace hemiola

@@ -2,9 +2,10 @@
 // ("planted") model, so the best achievable quality is known. The loss of that model on the test
 // set is called the *floor*.
 //
-// Rows (examples) are independent; the last ones are the test set. The Runner (files/lines.h),
-// which supplies threads, affects only the speed. Logarithms and exponentials come from the C
-// library, so the last bits may differ with another library.
+// Rows (examples) are independent; the last ones, a fraction `test_share` of all, are the test set.
+// The Runner (files/lines.h), which supplies threads, affects only the speed. Logarithms and
+// exponentials come from the C library, so the last bits of the generated numbers may differ with
+// another library.
 #pragma once
 
 #include <cstdint>
@@ -17,9 +18,10 @@
 
 namespace hemiola {
 
-// rating = 3.5 + user's bias + item's bias + user's factors . item's factors + noise. All terms are
-// normally distributed; the product of factors has standard deviation `signal`, each bias `bias`.
-// No learner can have a lower expected RMSE than `noise`.
+// rating = 3.5 + user's bias + item's bias + dot(user's factors, item's factors) + noise. The
+// biases, factors and noise are normally distributed. The standard deviation of the dot product is
+// `signal`, and that of each bias is `bias`. No learner can have a lower expected RMSE than
+// `noise`.
 struct SyntheticRatings {
   uint32_t users = 20'000;
   uint32_t items = 5'000;
@@ -32,12 +34,12 @@ struct SyntheticRatings {
   double item_skew = 0.9;
   double test_share = 0.1;
   uint64_t seed = 1;
-  uint64_t first = 0;  // index of the first row to generate; a multiple of 8192
+  uint64_t first = 0;  // skips this many rows of the random sequence; a multiple of 8192
 };
 
 struct GeneratedRatings {
-  RatingsSplit split;
-  double floor = 0;  // RMSE of the planted model on the test set; close to `noise`
+  RatingsSplit split;  // the training set and the test set
+  double floor = 0;    // RMSE of the planted model on the test set; close to `noise`
 };
 
 GeneratedRatings make_ratings(const SyntheticRatings& settings, const Runner& run = in_order);
@@ -57,10 +59,12 @@ struct SyntheticLogistic {
   uint64_t seed = 1;
 };
 
-// A click log like the well-known advertising sets: `fields` one-hot fields, whose sizes grow
-// geometrically from 2 to a quarter of all features; values within a field follow a power law.
+// A log of clicks on advertisements, like Criteo's data set. A *field* is a one-hot encoded
+// categorical attribute, and a row has `fields` of them. Their sizes (numbers of possible values)
+// grow geometrically from 2 to a quarter of all features; values within a field follow a power law.
 // Otherwise like SyntheticLogistic. With the defaults the floor is 0.3655, but most features are
-// too rare to learn: LIBLINEAR (-s 0 -c 0.1) reaches log-loss 0.4344, AUC 0.831.
+// too rare to learn: logistic regression with the library LIBLINEAR (options -s 0 -c 0.1) reaches
+// log-loss 0.4344, AUC 0.831.
 struct SyntheticClicks {
   uint64_t rows = 1'000'000;
   uint32_t features = 880'520;
@@ -70,12 +74,12 @@ struct SyntheticClicks {
   double bias = -1.83;
   double test_share = 0.1;
   uint64_t seed = 1;
-  uint64_t first = 0;  // index of the first row to generate
+  uint64_t first = 0;  // skips this many rows of the random sequence
 };
 
-// Least squares for the Lasso: features drawn uniformly, normally distributed values, and label =
-// row . weights + noise. Only `true_weights` of the weights are not 0: these have absolute values
-// from 0.5 to 1.5.
+// A regression problem for the Lasso (L1-regularised least squares). A row has `nonzeros` uniformly
+// drawn features with normally distributed values, and label = dot(row, weights) + noise. Only
+// `true_weights` of the weights are not 0: these have absolute values from 0.5 to 1.5.
 struct SyntheticRegression {
   uint64_t rows = 100'000;
   uint32_t features = 100'000;
@@ -86,8 +90,9 @@ struct SyntheticRegression {
   uint64_t seed = 1;
 };
 
-struct GeneratedExamples : SparseSplit {  // train and test have the same `features`
-  std::vector<float> weights;             // of the planted model
+// A training set and a test set of sparse rows, which have the same number of features.
+struct GeneratedExamples : SparseSplit {
+  std::vector<float> weights;  // of the planted model
   double floor = 0;  // log-loss, or mean squared error, of the planted model on the test set
 };
 
@@ -97,7 +102,8 @@ GeneratedExamples make_clicks(const SyntheticClicks& settings, const Runner& run
 GeneratedExamples make_regression(const SyntheticRegression& settings,
                                   const Runner& run = in_order);
 
-// These register the fields as settings in a job's [data] section. The seed comes from the job.
+// These register the members of `o` as settings in the [data] section of a training job's
+// configuration file. The seed comes from the job.
 void declare(Settings& s, SyntheticRatings& o);
 void declare(Settings& s, SyntheticLogistic& o);
 void declare(Settings& s, SyntheticClicks& o);

@@ -7,10 +7,11 @@
 // (derivationally_related_form, also_see, verb_group) has both directions, so the reverse of a test
 // triple may be in the training set.
 //
-// WN18 chose its 40,943 synsets by texts that are not available. Here the synsets with the most
-// triples are kept, and the seed breaks ties, which gives a similar graph. Satellite adjectives are
-// left out, because WN18 has hardly any, and so is similar_to, the relation that leads to them. The
-// files have the format of the manual page wndb(5).
+// WN18 selected its 40,943 synsets with the help of texts that are not available. Here the synsets
+// with the most triples are kept, and the seed breaks ties, which gives a similar graph. Satellite
+// adjectives (WordNet's near-synonyms of a main adjective) are left out, because WN18 has hardly
+// any, and so is similar_to, the relation that leads to them. WordNet's files have the format of
+// the manual page wndb(5).
 #pragma once
 
 #include <cstdint>
@@ -24,26 +25,27 @@ namespace hemiola {
 struct WordnetOptions {
   std::string folder = "/usr/share/wordnet";
   uint32_t synsets = 40'943;  // at most this many are kept
-  uint32_t valid = 3'034;     // validation triples, as in WN18RR; fewer in a small graph
-  uint32_t test = 3'134;
+  uint32_t valid = 3'034;     // validation triples, as in WN18RR; fewer if few synsets are kept
+  uint32_t test = 3'134;      // test triples, likewise
   uint64_t seed = 1;
 };
 
 struct Wordnet {
   // An entity is named after its first word, its part of speech (n, v, a or r for noun, verb,
-  // adjective or adverb) and the number of the word's meaning: "dog.n.01". All entities of valid
-  // and test occur in train.
+  // adjective or adverb) and the number of the word's meaning: "dog.n.01". All entities of the
+  // validation and test sets occur in the training set.
   TripleData data;
-  // For each entity, its WordNet id, its words and its definition: "02084071-n TAB dog, domestic
-  // dog TAB a member of".
+  // For each entity, its WordNet id, its words and its definition, separated by tabs:
+  // "02084071-n TAB dog, domestic dog TAB a member of the genus Canis ...".
   std::vector<std::string> about;
 };
 
-// Throws Error if the files are missing (it names the package) or not WordNet's.
+// Throws Error if the files are missing or are not WordNet's. For missing files, the message names
+// the Debian package.
 Wordnet read_wordnet(const WordnetOptions& options = {});
 
-// Writes train.txt, valid.txt, test.txt and synsets.tsv (a name and its description) into a folder,
-// which is created if missing; each file appears atomically. Throws Error.
+// Writes train.txt, valid.txt, test.txt and synsets.tsv (each entity's name and its `about` text)
+// into a folder, which is created if missing; each file appears atomically. Throws Error.
 void write_wordnet(const std::string& folder, const Wordnet& wordnet);
 
 }  // namespace hemiola

@@ -1,5 +1,7 @@
-// Reads WordNet's files in the format of wndb(5): data.noun, data.verb, data.adj, data.adv and
-// their indexes. A *synset* is a group of words with one meaning.
+// Reads the files of WordNet, a lexical database of English, in the format of the manual page
+// wndb(5): data.noun, data.verb, data.adj, data.adv and their indexes. A *synset* is a group of
+// words with one meaning. A *satellite adjective* is a synset that WordNet attaches to a more
+// central adjective of similar meaning.
 #pragma once
 
 #include <array>
@@ -10,12 +12,15 @@
 namespace hemiola {
 
 struct WordnetSynset {
-  char type = 'n';       // n: noun, v: verb, a: adjective, s: satellite adjective, r: adverb
-  uint32_t offset = 0;   // in its file; unique together with the file
-  uint32_t meaning = 0;  // which meaning of its first word, from 1; 0: the index has none
-  std::string word;      // its first word, in lower case
-  std::string words;     // all its words, for display: "dog, domestic dog"
-  std::string gloss;     // its definition
+  char type = 'n';  // n: noun, v: verb, a: adjective, s: satellite adjective, r: adverb
+  // Its byte offset in its data file; with the file, it identifies the synset.
+  uint32_t offset = 0;
+  // The index lists the meanings of each word. This is the synset's position, from 1, among those
+  // of its first word, or 0 if the index does not list it.
+  uint32_t meaning = 0;
+  std::string word;   // its first word, in lower case
+  std::string words;  // all its words, for display: "dog, domestic dog"
+  std::string gloss;  // its definition
 
   // The type whose file holds this synset.
   char file() const { return type == 's' ? 'a' : type; }
@@ -25,18 +30,20 @@ struct WordnetSynset {
 struct WordnetPointer {
   uint32_t from = 0;  // indices in `synsets`
   uint32_t to = 0;
-  std::array<char, 2> symbol{};  // the kind of relation, such as "@" for a hypernym
+  std::array<char, 2> symbol{};  // the kind of relation, such as "@" for a more general term
 
   auto operator<=>(const WordnetPointer&) const = default;
 };
 
 struct WordnetFiles {
-  std::vector<WordnetSynset> synsets;    // in the order of the files
-  std::vector<WordnetPointer> pointers;  // likewise; may repeat for several words
+  std::vector<WordnetSynset> synsets;  // in the order of the files
+  // Also in the order of the files. The same pointer may occur several times, if it relates several
+  // words of the two synsets.
+  std::vector<WordnetPointer> pointers;
 };
 
-// Throws Error if a file is missing (with the name of Debian's package) or a line is invalid
-// (with file and line).
+// Throws Error if a file is missing, and then names the Debian package that provides it. Also
+// throws Error for an invalid line, and names the file and the line.
 WordnetFiles read_wordnet_files(const std::string& folder);
 
 }  // namespace hemiola

@@ -1,8 +1,11 @@
-// Draws ranks with a power law: P(k) ~ 1 / k^skew for k = 1 .. n.
+// Draws random ranks k = 1 .. n from a Zipf distribution, in which the probability of k is
+// proportional to 1 / k^skew.
 //
-// Rejection-inversion: W. Hörmann, G. Derflinger, "Rejection-inversion to generate variates from
-// monotone discrete distributions", ACM TOMACS 6(3), 1996. Exact, without tables, and nearly always
-// with one draw.
+// The method is rejection-inversion: W. Hörmann, G. Derflinger, "Rejection-inversion to generate
+// variates from monotone discrete distributions", ACM TOMACS 6(3), 1996. It is exact and needs no
+// lookup tables. It draws a uniform number, maps it to a real x with the inverse of the integral of
+// x^-skew, and rounds x to a rank. A test may reject that rank, but the first attempt nearly always
+// succeeds.
 #pragma once
 
 #include <cstdint>
@@ -29,12 +32,12 @@ class Zipf {
 
   uint64_t n_;
   double skew_;
-  double low_ = 0, high_ = 0;  // the range of integral() from which a point is drawn
-  double sure_ = 0;            // a point this close below its rank is accepted without a test
+  double low_ = 0, high_ = 0;  // the range of the uniform number
+  double sure_ = 0;            // a rank k is accepted without the test if k - x <= sure_
 };
 
-// A permutation of 0 .. n-1 that scatters neighbours, so that frequent items do not all have small
-// ids. A pure function of (n, seed). REQUIRES: 0 < n < 2^32.
+// A permutation of 0 .. n-1 that maps consecutive numbers far apart, so that frequent items do not
+// all have small ids. A pure function of (n, seed). REQUIRES: 0 < n < 2^32.
 class Scatter {
  public:
   Scatter(uint64_t n, uint64_t seed);

@@ -18,7 +18,7 @@
 namespace hemiola {
 
 struct Triples {
-  // All three have the same length: one entry per triple, in file order.
+  // The ids of the entities and relations. Each array has one entry per triple, in file order.
   BigArray<uint32_t> head, relation, tail;
 
   size_t size() const { return head.size(); }
@@ -27,14 +27,14 @@ struct Triples {
   }
   bool operator==(const Triples&) const = default;
 
-  template <class Fields>  // lists the fields that the disk cache stores (data_cache.h)
+  template <class Fields>  // lists the fields for the disk cache of parsed data (data_cache.h)
   void fields(Fields& f) {
     f("head", head), f("relation", relation), f("tail", tail);
   }
 };
 
-// Entities and relations are numbered by how often they occur in `train` (order.h). The two
-// dictionaries map their names to these ids.
+// The training, validation and test sets. Entities and relations are numbered by how often they
+// occur in `train` (order.h). The two dictionaries map their names to these ids.
 struct TripleData {
   Triples train, valid, test;
   Dictionary entities, relations;
@@ -43,7 +43,7 @@ struct TripleData {
   uint32_t trained_entities = 0;
   uint32_t trained_relations = 0;
   bool heading = false;  // whether the last file that was read has a header
-  SkippedLines skipped;
+  SkippedLines skipped;  // the malformed lines that were left out (see skip_bad)
 
   template <class Fields>
   void fields(Fields& f) {
@@ -56,16 +56,16 @@ struct TripleData {
 
 struct TripleOptions {
   ColumnNames columns;  // which columns hold "head", "relation" and "tail"
-  // Lines that cannot be read are counted instead of being an error.
+  // Malformed lines are skipped and counted instead of being an error.
   bool skip_bad = false;
 };
 
-// The fields to which the setting data.columns can assign a column.
+// The roles (head, relation and tail) to which the setting data.columns can assign a column.
 std::span<const ColumnRole> triple_roles();
 
 // Reads the three files into `into`, which must be empty. A set whose path is empty stays empty.
-// `run` is the parallel for loop that is used for parsing. Throws Error with file and line; a file
-// without any triple is an error.
+// `run` is the parallel for loop that is used for parsing. Throws an Error that names the file and
+// line if the data are invalid. A file without any triple is also an error.
 void read_triples(const std::string& train, const std::string& valid, const std::string& test,
                   const Runner& run, const TripleOptions& options, TripleData& into);
 inline TripleData read_triples(const std::string& train, const std::string& valid,
@@ -76,8 +76,9 @@ inline TripleData read_triples(const std::string& train, const std::string& vali
   return data;
 }
 
-// Deterministically moves about this fraction of the training set to the empty test set. A triple
-// stays in the training set if one of its entities or its relation occurs in no other triple.
+// Deterministically moves about the fraction `share` of the training set, but no more than about
+// 5,000 triples, to the empty test set. A triple stays in the training set if one of its entities
+// or its relation occurs in no other triple.
 void hold_out(TripleData& data, double share);
 
 }  // namespace hemiola

@@ -1,4 +1,5 @@
-// Labelled images as bytes, read from IDX files or CIFAR-10 batches.
+// Labelled images as bytes, read from IDX files (the format of MNIST) or from the binary files of
+// CIFAR-10, which are called batches.
 #pragma once
 
 #include <cstdint>
@@ -9,7 +10,7 @@
 
 namespace hemiola {
 
-class Source;
+class Source;  // a stream of input bytes
 
 struct Images {
   uint32_t height = 0;
@@ -30,23 +31,24 @@ struct Images {
   }
 };
 
-// Reads either an IDX file (the format of MNIST) of images and one of labels, or CIFAR-10 batches.
-// The format is detected from the first bytes. `images` is a comma-separated list of files.
-// `labels` is only for IDX; if it is empty, the name is that of the image file with "images-idx3"
-// replaced by "labels-idx1". Throws Error that names the file and the problem.
+// Reads either an IDX file of images and one of labels, or CIFAR-10 batches. The format is detected
+// from the first bytes. `images` is a comma-separated list of files. `labels` is only for IDX; if
+// it is empty, the name is that of the image file with "images-idx3" replaced by "labels-idx1".
+// Throws Error that names the file and the problem.
 Images read_images(const std::string& images, const std::string& labels);
 // Lists the files that read_images() would read, whether or not they exist.
 std::vector<std::string> files_of_images(const std::string& images, const std::string& labels);
 
-// Like read_images(), for images to be classified. If there is no file of labels, all labels and
-// `classes` are 0.
+// Like read_images(), for images whose classes a trained model is to predict. If there is no file
+// of labels, all labels and `classes` are 0.
 Images read_images_to_score(const std::string& images);
 
 // Throws Error if the images of the sets differ in shape, or a test label is not in `train`.
 void check_same_kind(const Images& train, const std::string& train_path, const Images& test,
                      const std::string& test_path);
 
-// Removes about this fraction of the images from the training set, and returns them.
+// Removes about the fraction `share` of the images from the training set, and returns them for use
+// as a test set.
 Images hold_out(Images& train, double share);
 
 // Reads `size` bytes from a stream, or fewer at its end. Returns the number of bytes read.

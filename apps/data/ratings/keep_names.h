@@ -1,5 +1,6 @@
-// When training continues on new data, the model should keep the rows of users, items or words that
-// no longer occur. These functions add such names to the new data's dictionary.
+// When training continues on new data, the model should keep the embedding rows of users, items or
+// words that no longer occur. These functions add their names to the new data's dictionary, which
+// maps names to row numbers.
 #pragma once
 
 #include <cstdint>
@@ -17,8 +18,10 @@ namespace hemiola {
 uint32_t keep_names(const Dictionary& before, std::string_view kind, Dictionary& names,
                     uint64_t& digest);
 
-// Returns a clause for the description of the data, or nothing if `kept` is 0. The arguments 149,
-// "users" and "rating" give "; 149 users of before are in no rating".
+// Returns a clause that tells the user how many names were kept, to be appended to the printed
+// description of the data. It is empty if `kept` is 0. The arguments 149, "users" and "rating" give
+// "; 149 users of before are in no rating", which means that 149 users of the earlier model occur
+// in none of the new ratings.
 std::string kept_text(uint32_t kept, const std::string& what, const std::string& example);
 
 }  // namespace hemiola

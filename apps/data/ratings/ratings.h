@@ -21,14 +21,15 @@ struct Ratings {
   // All three have the same length: one entry per rating, in file order. Users and items are
   // numbered from 0.
   BigArray<uint32_t> user, item;
+  // The ratings themselves. A BigArray is a growable array like std::vector.
   BigArray<float> value;
   uint32_t users = 0;  // larger than any number in `user`
-  uint32_t items = 0;
+  uint32_t items = 0;  // larger than any number in `item`
 
   size_t size() const { return value.size(); }
   bool operator==(const Ratings&) const = default;
 
-  // Lists the members that are stored in the cache of parsed data.
+  // Passes to `f` each member that is stored in the disk cache of parsed data, with its name.
   template <class Fields>  // DataFields (data/cache/data_cache.h)
   void fields(Fields& f) {
     f("user", user), f("item", item), f("value", value), f("users", users), f("items", items);
@@ -40,8 +41,8 @@ struct RatingsSplit {
   Ratings train, test;
   // For each user and item number, its id in the file. Both are empty for generated ratings.
   Dictionary user_names, item_names;
-  bool heading = false;  // whether the last file that was read has a header
-  SkippedLines skipped;
+  bool heading = false;  // whether the last file that was read has a header line
+  SkippedLines skipped;  // the malformed lines that RatingsOptions::skip_bad has skipped
 
   template <class Fields>
   void fields(Fields& f) {
@@ -52,15 +53,16 @@ struct RatingsSplit {
 
 struct RatingsOptions {
   ColumnNames columns;  // which columns hold "user", "item" and "rating"
-  // Lines that cannot be read are counted instead of being an error.
+  // Lines that cannot be read are skipped and counted instead of being an error.
   bool skip_bad = false;
   // The column, counted from 1, with the number of each line's cross-validation fold. The lines of
   // `test_fold` become the test set. If `fold_column` is 0, there are no folds and the test set
   // stays empty.
   uint32_t fold_column = 0;
   int32_t test_fold = 0;
-  // For implicit feedback: a line may end after the item. Its value is then infinite, so that it
-  // exceeds any value of the setting model.min_rating.
+  // For implicit feedback, such as clicks: a line may end after the item. Its rating is then
+  // infinite, so that it exceeds any value of the setting model.min_rating, the lowest rating that
+  // counts as a click.
   bool clicks = false;
   // For a file whose ratings a saved model is to predict: the ratings may be missing even if
   // `columns` names their column. Their value is then infinite.
@@ -70,7 +72,9 @@ struct RatingsOptions {
 // The roles, such as user and item, to which the setting data.columns can assign a column.
 std::span<const ColumnRole> rating_roles();
 
-// Fills an empty split from a training file and an optional test file. `run` supplies the threads.
+// Fills `into`, which must be empty, from a training file and an optional test file. `run` executes
+// parts of the reading, possibly on several threads; the runner `in_order` executes them one after
+// the other.
 // Throws Error, naming the file and line, for malformed input. It is also an error if a file has no
 // ratings, if the test fold is empty or contains all lines, or if both a test fold and a test file
 // are given.
@@ -83,7 +87,7 @@ inline RatingsSplit read_ratings(const std::string& path, const RatingsOptions& 
   return split;
 }
 
-// Deterministically moves about this fraction of the training set to the empty test set.
+// Deterministically moves about the fraction `share` of the training set to the empty test set.
 void hold_out(RatingsSplit& ratings, double share);
 
 }  // namespace hemiola

@@ -1,5 +1,6 @@
-// For tests: undoes the reader's renumbering of users and items, so that ratings can be compared
-// with the text of their file.
+// For tests. The code that reads a file of ratings replaces the ids of users and items by
+// consecutive indices, and keeps the original ids as their *names*. This header undoes that, so
+// that the ratings can be compared with the text of their file.
 #pragma once
 
 #include <algorithm>
@@ -10,9 +11,10 @@
 
 namespace hemiola::test {
 
-// If all user ids in the file are integers, each user's index in `split` is replaced by that
-// integer, and the names are dropped. Otherwise the users stay as they are. The same holds for
-// items.
+// `split` holds a training set and a test set. If all user ids in the file are plain integers
+// (digits without a leading zero), each user's index is replaced by that integer, the number of
+// users becomes the largest id plus 1, and the names are dropped. Otherwise the users stay as they
+// are. The same holds for items.
 inline RatingsSplit as_written(RatingsSplit split) {
   const auto translate = [](Dictionary& names, BigArray<uint32_t>& train,
                             BigArray<uint32_t>& test) {

@@ -1,4 +1,5 @@
-// Parses one chunk of a ratings file. Chunks consist of whole lines and are parsed in parallel.
+// Parses one chunk, or *part*, of a ratings file, in which each line has a user, an item and a
+// rating. Chunks consist of whole lines and are parsed in parallel.
 #pragma once
 
 #include <cstdint>
@@ -13,14 +14,19 @@ namespace hemiola {
 
 // How all lines of a file are read.
 struct RatingsForm {
+  // How the lines are delimited, and which columns are read.
   Columns columns;
   const RatingsOptions& options;
-  bool test = false;  // it is a test file: lines without a cross-validation fold go to the test set
+  // The file is a test file, so its ratings go to the test set. If the options name a column with
+  // each line's cross-validation fold, the fold decides instead.
+  bool test = false;
 };
 
 // The result of parsing one chunk. The base class counts its lines and holds any parse error.
 struct RatingsPart : PartLines {
-  RatingsSplit split;          // training and test ratings; `users`, `items`, `skipped` are unset
+  // The chunk's training and test ratings. The counts of users, items and skipped lines in it are
+  // not set.
+  RatingsSplit split;
   std::vector<int32_t> folds;  // up to kManyFolds distinct fold numbers, for an error message
 };
 
@@ -28,11 +34,13 @@ inline constexpr size_t kManyFolds = 32;
 // Adds `fold` unless it is already listed or the list has kManyFolds entries.
 void add_fold(std::vector<int32_t>& folds, int32_t fold);
 
-// These return the mapping from the file's user ids, or item ids, to rows of the model.
+// These return references to the user column, or the item column, of both sets in `split`, and to
+// the dictionary that maps the ids in the file to the consecutive numbers in that column.
 IdColumn users_of(RatingsSplit& split);
 IdColumn items_of(RatingsSplit& split);
 
-// If `file_begin` is set, the text may start with a byte order mark and a header. Thread-safe.
+// Parses `text` into `part`. `file_begin` says that it is the file's first chunk, so the text may
+// start with a byte order mark and a header. Thread-safe.
 void parse_ratings(std::string_view text, bool file_begin, const RatingsForm& form,
                    RatingsPart& part);
 

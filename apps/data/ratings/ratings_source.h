@@ -1,4 +1,5 @@
-// Loads the ratings that a job's [data] section describes, either from files or from a generator.
+// Loads the (user, item, rating) triples that the section [data] of a job's configuration
+// describes, either from files or from a generator of synthetic data.
 #pragma once
 
 #include <functional>
@@ -19,34 +20,36 @@ struct RatingsSource {
   SyntheticRatings made{.users = 6'000, .items = 4'000};
 };
 
-// Binds the fields of `o` to their keys in `s`. It declares only the settings that apply to the
-// chosen kind of data (the setting data.kind).
+// Binds the fields of `o` to the names of their settings in `s`. It declares only the settings that
+// apply to the chosen kind of data (the setting data.kind).
 void declare(Settings& s, RatingsSource& o, const DataOptions& data);
 
 // Throws Error for settings that do not fit together.
 void check(const RatingsSource& o, const DataOptions& data);
 
 struct SourcedRatings {
-  RatingsSplit split;
+  RatingsSplit split;        // the training set and the test set
   std::string description;   // "900 k ratings to train on, 100 k to test; 6000 users, 4000 items"
   std::string evaluated_on;  // "100 k held-out ratings"
   bool held_out = false;     // the test set was split off the training data
   uint64_t digest = 0;       // a hash of the data
   // Named numbers about the data. When training continues from an earlier model, "kept_users" and
-  // "kept_items" count the rows that only that model had (keep_names.h).
+  // "kept_items" count the users and items that this model has but the new data lack. They keep
+  // their rows (embeddings); see keep_names.h.
   std::map<std::string, double> facts;
 };
 
 // `before` holds the row names of an earlier model, in the format of row_names(). Users and items
-// that occur only there get the highest numbers. `run` runs tasks, possibly in parallel. Throws
-// Error, naming the file and the line.
+// that occur only there get the highest numbers. `cache_options` configures the disk cache of
+// parsed data. `run` executes parts of the loading, possibly on several threads. Throws Error,
+// naming the file and the line.
 SourcedRatings load_ratings(const RatingsSource& from, const DataOptions& data, uint64_t seed,
                             const CacheOptions& cache_options, const Dictionary& before,
                             const Runner& run);
 
-// Names the rows of a table that holds all users and then all items, as in "user ann" and "item
-// 17". The returned function is empty for generated ratings. `ratings` must outlive it, and each
-// result is valid until the next call.
+// Returns a function that gives the name of each row of an embedding table that holds all users and
+// then all items, as in "user ann" and "item 17". The returned function is empty for generated
+// ratings. `ratings` must outlive it, and each result is valid until the next call.
 std::function<std::string_view(uint32_t row)> row_names(const RatingsSplit& ratings);
 
 }  // namespace hemiola

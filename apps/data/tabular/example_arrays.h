@@ -1,5 +1,6 @@
 // Training examples given as arrays, either in the caller's memory or in a safetensors file. This
-// avoids formatting and parsing text, and allows a weight per example.
+// avoids formatting and parsing text, and allows a weight per example. The arrays have these names
+// and types:
 //
 //   length  U32, one per example: its number of entries (pairs of feature and value)
 //   label   F32, one per example
@@ -22,6 +23,7 @@ namespace hemiola {
 struct WeightedExamples : SparseSplit {
   BigArray<float> weight;  // one per training example; empty if all are 1
 
+  // Passes to `f` each member that is stored in the disk cache of parsed data, with its name.
   template <class Fields>  // DataFields (data/cache/data_cache.h)
   void fields(Fields& f) {
     SparseSplit::fields(f);
@@ -29,6 +31,7 @@ struct WeightedExamples : SparseSplit {
   }
 };
 
+// Views of the arrays that are listed above. An absent array is empty.
 struct ExampleArrays {
   std::span<const uint32_t> length, index;
   std::span<const float> label, weight, value;
@@ -36,11 +39,12 @@ struct ExampleArrays {
   std::span<const uint64_t> wide_index;  // instead of `index`; each is below 2^32
 };
 
-// A view that iterates over examples without copying them.
+// A view that iterates over examples without copying them. Each example is called a row.
 class ExampleRows {
  public:
   explicit ExampleRows(const SparseExamples& set, std::span<const float> weight = {});
-  // Validates the arrays. Throws Error, naming `name` and the invalid example.
+  // Validates the arrays. Throws Error, with `name`, which says where the arrays come from, and the
+  // number of the invalid example.
   ExampleRows(const ExampleArrays& arrays, const std::string& name);
   ExampleRows(ExampleRows&&) = default;
 
@@ -82,9 +86,11 @@ class ExampleRows {
   uint32_t features_ = 0;
 };
 
+// Whether a data file is in the format above, judging by its name.
 inline bool holds_arrays(const std::string& path) { return path.ends_with(".safetensors"); }
 
-// Adds the file's examples, as add_to() does. Throws Error with file and example.
+// Adds the file's examples, as add_to() does. Throws an Error that names the file and the invalid
+// example.
 void read_example_arrays(const std::string& path, double tested, WeightedExamples& into);
 
 }  // namespace hemiola

@@ -13,22 +13,28 @@ namespace hemiola {
 // Describes a file's labels and, for a table such as a CSV file, its columns. It is saved with the
 // model as text, so that other files can later be read in the same way.
 struct ExamplesForm {
-  std::vector<std::string> columns;  // each column's name and kind, such as "age TAB number"
-  std::string label;                 // the name of the label's column
-  std::string negative, positive;    // the two classes; empty if labels are numeric
+  // Each column's name and its kind of values, separated by a tab character: "age\tnumber".
+  std::vector<std::string> columns;
+  std::string label;               // the name of the label's column
+  std::string negative, positive;  // the two classes; empty if labels are numeric
 
+  // text() gives the form that is saved, and the constructor parses it.
   std::string text() const;
   explicit ExamplesForm(const std::string& text = "");
   // Returns -1 or +1, or NaN if the label is neither class.
   float class_of(std::string_view label) const;
 };
 
-struct NamedExamples : SparseSplit {  // train and test have the same `features`
-  Dictionary names;                   // by feature; empty if features are only numbered
+// A training set and a test set, which are in the base class, with the names of their features.
+// Both sets have the same number of features.
+struct NamedExamples : SparseSplit {
+  Dictionary names;  // by feature; empty if features are only numbered
   // For numeric labels: the mean that was subtracted from them, and their standard deviation.
   double mean = 0, spread = 1;
-  std::string about;  // appended to the data's description: "; the label is click, 1 against 0"
-  std::string form;   // ExamplesForm::text()
+  // A text that is appended to the description of the data that the user sees, for example "; the
+  // label is click, 1 against 0".
+  std::string about;
+  std::string form;  // ExamplesForm::text()
 
   // Lists the fields that are saved when the parsed data are cached on disk.
   template <class Fields>  // DataFields (data/cache/data_cache.h)
@@ -47,7 +53,7 @@ void centre_labels(NamedExamples& examples);
 void keep_features(const std::vector<bool>& kept, NamedExamples& examples);
 
 // Feature indices may be as large as 200,000,000, but only those that occur in the training set
-// need a row in the model. If there are more than 2^20 possible indices and at most half of them
+// need weights in the model. If there are more than 2^20 possible indices and at most half of them
 // occur, this renumbers them in order, removes the others from the test set, and keeps the original
 // indices as names. Otherwise it does nothing. `first_index` is the index that the file gives to
 // feature 0.

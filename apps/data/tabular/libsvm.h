@@ -1,4 +1,5 @@
-// Sparse examples: text lines `label index:value index:value ... # comment` (LIBSVM's format).
+// Reads sparse training examples from text lines `label index:value index:value ... # comment`
+// (LIBSVM's format).
 //
 // Empty lines and comments are skipped; line ends may be LF or CRLF. Indices may come in any order
 // and are sorted; an index that occurs twice in a line is an error.
@@ -32,16 +33,21 @@ struct SparseExamples {
   struct Rows {
     size_t begin = 0, end = 0;
   };
+  // Whether the arrays are memory-mapped from a cache file, which stores the parsed data for later
+  // runs.
   bool on_disk() const { return index.bytes().is_mapped(); }
-  // Turns off read-ahead, so that only rows that are fetched or used are loaded from disk.
+  // Turns off the operating system's read-ahead, so that only rows that are fetched or used are
+  // loaded from disk.
   void disable_read_ahead() const;
   // Starts loading these rows from disk, mostly without waiting.
   void fetch(std::span<const Rows> rows) const;
-  // Call this before reading rows that may be mapped from disk. Throws DiskError if they are
-  // damaged.
+  // Call this before reading rows that may be mapped from disk. Throws DiskError if their checksums
+  // show that they are damaged.
   void check(std::span<const Rows> rows) const;
 
-  template <class Fields>  // lists the fields that the disk cache stores (data_cache.h)
+  // Lists the fields that the cache file stores (data_cache.h). in_parts() marks an array that, if
+  // it is large, is verified range by range in check() instead of as a whole when it is mapped.
+  template <class Fields>
   void fields(Fields& f) {
     f.in_parts("offset", offset), f.in_parts("index", index);
     f.in_parts("value", value), f.in_parts("label", label);
@@ -52,7 +58,7 @@ struct SparseExamples {
 // A training set and a test set.
 struct SparseSplit {
   SparseExamples train, test;
-  SkippedLines skipped;
+  SkippedLines skipped;  // counts the malformed lines (see LibsvmOptions::skip_bad)
 
   template <class Fields>
   void fields(Fields& f) {
@@ -76,18 +82,18 @@ struct LibsvmOptions {
   // If true, labels are classes and become -1 and +1. Otherwise any finite number is kept as it is.
   bool classify = true;
   // For a test file: the `classes` of its training file, because the label 1 is ambiguous in a file
-  // that has no other label. Without this option, it then counts as positive.
+  // that has no other label. Without this option, the label 1 counts as positive in such a file.
   std::optional<Classes> classes;
-  // Without a test file, about this share of the examples is held out.
+  // Without a test file, about this share of the examples is held out as the test set.
   double hold_out = 0;
-  // Lines that cannot be read are counted instead of being an error.
+  // Lines that cannot be read are skipped and counted instead of being an error.
   bool skip_bad = false;
   // Set for a file on which a trained model makes predictions, so that LibsvmFile::skipped records
   // where the file has empty lines and comments.
   bool to_score = false;
 };
 
-// Registers the setting data.first_index.
+// Binds the job's setting data.first_index to `o.first_index`.
 void declare(Settings& s, LibsvmOptions& o);
 
 struct LibsvmFile {
@@ -102,11 +108,12 @@ struct LibsvmFile {
 std::optional<Classes> read_libsvm(const std::string& train, const std::string& test,
                                    const LibsvmOptions& options, const Runner& run,
                                    SparseSplit& into);
-// Reads one file, and holds nothing out.
+// Reads one file, and holds nothing out. The default for `run` parses in the calling thread.
 LibsvmFile read_libsvm(const std::string& path, const LibsvmOptions& options = {},
                        const Runner& run = in_order);
 
-// The result of parsing one chunk, for callers that split the file themselves.
+// The result of parsing one chunk (a sequence of whole lines), for callers that split the file
+// themselves. The base class counts the lines and keeps parse errors.
 struct LibsvmPart : PartLines {
   std::vector<uint32_t> lengths;  // entries of each row
   std::vector<float> label;       // as in the file

@@ -1,6 +1,7 @@
 // Reads examples from a table, such as a CSV file, in which each line has a label and numeric or
-// categorical columns. This is input data, and unrelated to the engine's tables of parameters.
-// files/records.h describes the file formats, and table_plan.h how columns become features.
+// categorical columns. This is input data, and unrelated to the matrices of model parameters that
+// Hemiola also calls tables. files/records.h describes the file formats, and table_plan.h how
+// columns become features.
 #pragma once
 
 #include <string>
@@ -23,26 +24,30 @@ struct TableFileOptions {
   double hold_out = 0;
   // When training continues from an earlier model: its feature names, so that numeric columns are
   // encoded with the same knots. Otherwise null. Knots are chosen values of a column; each is a
-  // feature, and a number is interpolated between them (table_plan.h).
+  // feature, and a number is split between the two nearest ones, so that 27 becomes 0.3 of "age 20"
+  // and 0.7 of "age 30" (table_plan.h).
   const Dictionary* before = nullptr;
-  // The file is read for predictions with a saved model. Only read_table_to_score() sets this.
+  // The file is read in order to *score* it, that is, to compute a saved model's predictions. Only
+  // read_table_to_score() sets this.
   bool to_score = false;
 };
 
-// Fills `into`, which must be empty, from a training file and an optional test file. `run` runs
-// tasks, possibly in parallel. Features have names such as "age 20", "job=painter" and
-// "review:good" (table_plan.h). Words that occur only in `test` do not become features. A numeric
-// column without knots is a single feature, "age", whose value is NaN where it is missing. For a
-// neural network it returns the class names, in order. Throws Error, naming the file and line.
+// Fills `into`, which must be empty, from a training file and an optional test file. `run` executes
+// the parsing of the files' chunks, possibly on several threads. The resulting features have names
+// such as "age 20" (a knot), "job=painter" (a category) and "review:good" (a word in a column of
+// free text); see table_plan.h. Categories and words that occur only in `test` do not become
+// features. A numeric column without knots is a single feature, "age", whose value is NaN where it
+// is missing. For a neural network the function returns the class names, in the order of their
+// indices. Throws Error, naming the file and line.
 std::vector<std::string> read_table(const std::string& train, const std::string& test,
                                     const TableFileOptions& options, const Runner& run,
                                     NamedExamples& into);
 
 // Reads a file to be scored into `into.test`. On entry, `into` holds the model's feature names and
 // the description of its training table's columns (ExamplesForm). Named columns may be in a
-// different order, and a missing label becomes NaN. `into.about` reports how many words the model
-// does not know. Pass `classes` for a neural network and `use` for other models. Returns whether
-// the file has a header.
+// different order, and a missing label becomes NaN. `into.about`, a text for the user, reports how
+// many categories and words the model does not know. Pass the class names (`classes`) for a neural
+// network, and the kind of model (`use`) for other models. Returns whether the file has a header.
 bool read_table_to_score(const std::string& path, const Runner& run, NamedExamples& into,
                          const std::vector<std::string>& classes = {},
                          TableUse use = TableUse::linear);

@@ -1,5 +1,5 @@
-// Parses one chunk of a table of input data, such as a CSV file. Chunks consist of whole lines and
-// are parsed in parallel.
+// Parses one chunk, or *part*, of a table of input data, such as a CSV file, into sparse examples.
+// Chunks consist of whole lines and are parsed in parallel.
 #pragma once
 
 #include <cstdint>
@@ -23,12 +23,16 @@ struct TableForm {
   const Dictionary& names;      // of the features that exist before this chunk is parsed
 };
 
-// The examples of one chunk. A "word" is a categorical value or a word of a text column.
+// The examples of one chunk, one for each row, in compressed sparse row form. The base class counts
+// the chunk's lines and holds any parse error. A "word" is a categorical value or a word of a text
+// column, and each word has a feature of its own.
 struct TablePart : PartLines {
-  std::vector<uint32_t> index;  // the features of all rows, unsorted; kNone for no feature
-  std::vector<float> value;     // of these features
-  std::vector<size_t> end;      // by row: where its features end
-  std::vector<float> label;     // by row; for a class, its id in `classes`
+  // The feature numbers of all rows, unsorted within a row. An entry kNone stands for no feature.
+  std::vector<uint32_t> index;
+  std::vector<float> value;  // of these features
+  std::vector<size_t> end;   // by row: where its features end
+  std::vector<float> label;  // by row; for a class, its id in `classes`
+  // These assign ids, which are valid only in this chunk, to its new words and its class labels.
   Dictionary words, classes;
   // Positions in `index` that hold an id of `words`, in place of a feature, because the word is not
   // yet in TableForm::names.
@@ -43,7 +47,8 @@ struct TablePart : PartLines {
   }
 };
 
-// If `file_begin` is set, the text may start with a byte order mark and a header. Thread-safe.
+// Parses `text` into `part`. `file_begin` says that it is the file's first chunk, so the text may
+// start with a byte order mark and a header. Thread-safe.
 void parse_table(std::string_view text, bool file_begin, const TableForm& form, TablePart& part);
 
 }  // namespace hemiola

@@ -25,17 +25,21 @@
 namespace hemiola {
 
 // The kind of model that the table is encoded for. A neural network (`net`) distinguishes up to
-// kMaxClasses classes, and a linear model distinguishes two. `plain` is a linear model with a
-// single weight per numeric column, which uses no knots and never treats a number as a category.
+// kMaxClasses classes, and a linear model distinguishes two. `linear` uses knots, whereas `plain`
+// is a linear model with a single weight per numeric column, which never treats a number as a
+// category.
 enum class TableUse : uint8_t { linear, net, plain };
 constexpr size_t kMaxClasses = 256;
 
 // The encoding of one numeric quantity as features.
 struct Scale {
-  std::string name;          // "age", "born weekday"
+  std::string name;          // "age"; for a component of the date "born", "born weekday"
   std::vector<float> knots;  // ascending; empty: the number is taken as it is
-  uint32_t first = 0;        // the first knot's feature; "missing" follows the last knot
-  bool days = false;         // knots are named as dates
+  // The number of the first knot's feature. The feature for a missing value follows the last
+  // knot's.
+  uint32_t first = 0;
+  // The knots are days, which the names of the features show as dates.
+  bool days = false;
 
   uint32_t features() const { return static_cast<uint32_t>(knots.size()) + 1; }
   // For example "age 20" or "age missing"; for a neural network just "age".
@@ -49,13 +53,15 @@ struct TableColumn {
 
   std::string name;  // from the header, or else the column number from 1
   Kind kind = Kind::word;
+  // For a date: the order in which year, month and day are written.
   DateOrder order = DateOrder::year_first;
   std::vector<Scale> scales;  // one for a number; one per component for a date
 
   // Parses one value per scale, and returns false if the text is invalid. REQUIRES: there are
   // scales.
   bool read(std::string_view text, float* values) const;
-  // The form in which a model stores the column, such as "age TAB number".
+  // The text by which a saved model describes the column: its name and kind, separated by a tab
+  // character, as in "age\tnumber".
   std::string form() const;
 };
 
@@ -78,8 +84,9 @@ struct TablePlan {
   std::string text() const;
 };
 
-// The roles that the setting data.columns can give to a column of a table; the only one is "label".
-// The setting also accepts the key kIgnored, with a list of columns to leave out.
+// With the setting data.columns, the user says which column has which role. This returns the
+// possible roles, of which a table has only "label". The setting also accepts the key kIgnored,
+// with a list of columns to leave out.
 std::span<const ColumnRole> table_roles();
 constexpr const char* kIgnored = "ignore";
 
@@ -92,11 +99,13 @@ TablePlan plan_table(std::string_view head, const ColumnNames& asked, const std:
                      TableUse use = TableUse::linear);
 TablePlan plan_table(const std::string& path, const ColumnNames& asked, TableUse use);
 
-// Reconstructs the plan of an earlier run from its columns and feature names. Throws Error if they
-// were saved by an incompatible earlier version.
+// Reconstructs the plan of an earlier training run from the columns and feature names that were
+// saved with its model. Throws Error if they were saved by an incompatible earlier version of this
+// program.
 TablePlan planned_before(const ExamplesForm& form, const Dictionary& features, TableUse use);
 
-// Makes `plan` use the knots of the earlier run that had these features.
+// Makes `plan` use the knots of an earlier run. `features` has that run's feature names, which
+// contain the knots.
 void keep_scales(const Dictionary& features, TablePlan& plan);
 
 }  // namespace hemiola

@@ -36,9 +36,12 @@ struct Documents {
 };
 
 struct Vocabulary {
-  Dictionary words;       // without a vocabulary file, the words' numbers as text
-  bool numbered = false;  // whether files may refer to these words by number
-  uint32_t first = 1;     // the number of word 0 in libsvm files
+  Dictionary words;  // without a vocabulary file, the words' numbers as text
+  // Whether files in the formats docword and libsvm, which give words as numbers, can be read with
+  // this vocabulary.
+  bool numbered = false;
+  // The number by which libsvm files refer to the word with the id 0.
+  uint32_t first = 1;
 };
 
 struct DocumentOptions {
@@ -60,9 +63,9 @@ struct DocumentSet {
   }
 };
 
-// Fills the empty set from the files that the settings data.train and data.test name. `run` is the
-// parallel for loop that is used for parsing. Without a test file, a part of the training documents
-// is held out. Throws Error with file and line.
+// Fills `set`, which must be empty, from the files that the settings data.train and data.test name.
+// `run` is the parallel for loop that is used for parsing. Without a test file, a part of the
+// training documents is held out. Throws Error with file and line.
 void read_documents(const DataOptions& data, const DocumentOptions& options, const Runner& run,
                     DocumentSet& set);
 

@@ -1,5 +1,5 @@
-// Reads running text as a sequence of words separated by blanks. A line break ends a sentence, but
-// a text does not need to have any.
+// Reads running text as a sequence of words separated by white space. A line break ends a sentence,
+// but a text need not contain line breaks.
 //
 // Words are kept as written or normalised (see Spelling). Rare words are dropped, as if the text
 // did not contain them.
@@ -16,7 +16,7 @@
 
 namespace hemiola {
 
-// A tokenised text, which takes 4 bytes per word.
+// A tokenised text, which takes 4 bytes per word. BigArray is similar to std::vector.
 struct Corpus {
   BigArray<uint32_t> tokens;         // word ids
   BigArray<uint64_t> sentence_ends;  // offsets in `tokens`, ascending; the last is the end
@@ -29,7 +29,9 @@ struct Corpus {
 
   std::string_view word(uint32_t id) const { return words.name(id); }
 
-  template <class Fields>  // lists the fields for the cache on disk (data/cache/data_cache.h)
+  // Passes each field with its name to `f`, which writes it to or reads it from the cache of parsed
+  // data on disk (data/cache/data_cache.h).
+  template <class Fields>
   void fields(Fields& f) {
     f("tokens", tokens), f("sentence_ends", sentence_ends), f("words", words);
     f("counts", counts), f("words_read", words_read);
@@ -48,17 +50,18 @@ struct TextOptions {
   Spelling spelling = Spelling::as_is;
 };
 
-// Appends a sentence, without normalising it, to a corpus that read_text() will later complete.
+// Appends a sentence, without normalising it, to a corpus. Call read_text() on the same corpus
+// afterwards, which adds its files and only then drops the rare words.
 void add_sentence(std::string_view words, Corpus& corpus);
 
 // Reads the files in this order as one text into the corpus; the end of a file also ends a
-// sentence. `run` runs tasks, possibly in parallel. Throws Error if a file cannot be read, or if no
-// word is frequent enough.
+// sentence. `run` executes the pieces of this work, possibly on several threads. Throws Error if a
+// file cannot be read, or if no word is frequent enough.
 void read_text(std::span<const std::string> paths, const TextOptions& options, const Runner& run,
                Corpus& corpus);
 
 // The result of parse_text() for one chunk of a file, for callers that split the file themselves.
-// Its tokens are ids in its own `words`.
+// Its tokens are ids in its own `words`. The base class counts the lines of the chunk.
 struct TextPart : PartLines {
   Dictionary words;
   std::vector<uint32_t> tokens;

@@ -1,7 +1,7 @@
 // Reads the benchmarks that evaluate word vectors: word analogies and word similarities.
 //
-// A word is looked up as written, then in lower case. Lines with a word that has no vector are
-// skipped and counted.
+// A word is looked up in `words`, the vocabulary of the words that have vectors, first as written
+// and then in lower case. Lines with a word that has no vector are skipped and counted.
 #pragma once
 
 #include <array>
@@ -13,13 +13,14 @@
 
 namespace hemiola {
 
+// Each question consists of four words a, b, c, d: a is to b as c is to d.
 struct Analogies {
-  std::vector<std::array<uint32_t, 4>> semantic;
+  std::vector<std::array<uint32_t, 4>> semantic;   // from all sections that are not syntactic
   std::vector<std::array<uint32_t, 4>> syntactic;  // from sections whose names begin with "gram"
   uint64_t unknown = 0;                            // skipped questions
 };
 
-// Reads lines `a b c d` (a is to b as c is to d), in sections that begin with a line `: name`. Each
+// Reads one question `a b c d` per line, in sections that begin with a line `: name`. Each
 // word is returned as its number in `words`. Throws Error with file and line.
 Analogies read_analogies(const std::string& path, const Dictionary& words);
 

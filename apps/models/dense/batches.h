@@ -1,5 +1,6 @@
 // Makes batches of images for a neural network: normalised, and optionally augmented by random
-// shifts and flips.
+// shifts and flips. The prefix Dense refers to the built-in neural network, which is called
+// "dense".
 #pragma once
 
 #include <cstdint>
@@ -18,7 +19,8 @@ struct DenseImages {
   size_t size() const { return labels.size(); }
 };
 
-// Normalises bytes to mean 0 and deviation 1, separately for each channel of a data set.
+// The statistics with which pixels are normalised to mean 0 and standard deviation 1, separately
+// for each channel. of() computes them from the pixels of a data set.
 struct DenseScale {
   std::vector<float> mean, deviation;  // by channel; deviations are never 0
 
@@ -28,12 +30,14 @@ struct DenseScale {
 // The random augmentation of training images.
 struct DenseAugmentation {
   uint32_t shift = 0;  // an image moves up to this many pixels in each direction
-  bool flip = false;   // mirrors half of the images
+  bool flip = false;   // mirrors a random half of the images from left to right
 };
 
+// The base class has the public methods, which choose the examples of a batch and call put() for
+// each.
 class DenseBatches final : public DenseExamples {
  public:
-  // The images must outlive this.
+  // The images must outlive this object. `shape` has their height, width and number of channels.
   DenseBatches(const DenseImages& images, const DenseImageShape& shape, const DenseScale& scale,
                const DenseAugmentation& change = {});
 
@@ -43,17 +47,19 @@ class DenseBatches final : public DenseExamples {
     int32_t right = 0, down = 0;
     bool flip = false;
   };
+  // Draws the shift and the flip from `seed`.
   Moved moved_by(uint64_t seed) const;
-  // Writes an image to position i of the batch `to`. `seed` determines its augmentation; without
-  // one it is only normalised.
+  // Writes image number `image` to position i of `to`, which is the network's input for a batch.
+  // `seed` determines its augmentation; without one it is only normalised.
   void put(size_t image, std::optional<uint64_t> seed, size_t i,
            const DensePlanes& to) const override;
 
   DenseImages images_;
   DenseImageShape shape_;
   DenseAugmentation change_;
-  std::vector<float> mean_, scale_;  // for one row of pixels; a scale is 1 / deviation
-  const DenseKernels& kernels_;
+  // The mean and 1 / deviation for each value in one row of an image.
+  std::vector<float> mean_, scale_;
+  const DenseKernels& kernels_;  // the vectorised inner loops
 };
 
 }  // namespace hemiola

@@ -1,5 +1,6 @@
-// A convolutional layer with ReLU and 2x2 max pooling. It handles one image after the other, so
-// that the data between two matrix products stay in a core's cache.
+// A convolutional layer with ReLU and 2x2 max pooling, for Hemiola's built-in neural network. The
+// network is called `dense`, hence the prefix of the names here. The layer handles one image after
+// the other, so that the data between two matrix products stay in a core's cache.
 #pragma once
 
 #include "models/dense/layer.h"
@@ -8,11 +9,15 @@ namespace hemiola {
 
 class DenseConv : public DenseLayerOp {
  public:
+  // `layer` describes the layer's shape, and `kernels` are the arithmetic routines to use.
   DenseConv(const DenseLayer& layer, const DenseKernels& kernels);
 
   // DensePlanes hold a batch of `n` images, and RowPlaces the addresses of the weight rows.
   void forward(const RowPlaces& weights, const DensePlanes& in, const DensePlanes& out,
                size_t n) override;
+  // Call this after forward() with the same arguments. `d_out` is the gradient of `out`, and is
+  // overwritten. `d_in` receives the gradient of `in`, unless it is null. gradient() then returns
+  // the gradient of the weights, times `scale`.
   void backward(const RowPlaces& weights, const DensePlanes& in, const DensePlanes& out,
                 float* d_out, float* d_in, size_t n, float scale) override;
   float* gradient() override { return gradient_.data(); }
@@ -24,15 +29,18 @@ class DenseConv : public DenseLayerOp {
 
   DenseLayer layer_;
   const DenseKernels& kernels_;
+  // The number of values that a filter reads, the number of filters, and the pixels of an image.
   size_t inputs_, outputs_, pixels_;
   // A pixel's *patch* is the window that a filter covers there. at_* has the offset of each patch
   // within an image, and patch_* the offsets of the values within a patch. *_in_ is for the input,
   // and *_sums_ for d_sums_.
   std::vector<uint32_t> at_in_, patch_in_, at_sums_, patch_sums_;
-  Arena<float> sums_;              // the filters' outputs, for one image
+  // The filters' outputs for one image, before ReLU and pooling. An Arena is an array of fixed
+  // size.
+  Arena<float> sums_;
   DensePlanes d_sums_;             // their gradient, surrounded by zeros
   std::vector<float*> d_sums_at_;  // where each pixel of d_sums_ is
-  std::vector<uint8_t> which_;     // for the batch: which of four pixels was the largest
+  std::vector<uint8_t> which_;     // for the batch: which pixel of each 2x2 square was largest
   // The packed forms of the filters, the rotated filters and d_sums_; the gradient of the filters.
   Arena<float> packed_, rotated_, packed_sums_, gradient_;
 };

@@ -2,8 +2,9 @@
 // nets for images.
 //
 // There is one table (a matrix of parameters) for each layer: "conv1", "conv2", ..., "full1", ...,
-// "output". shape.h describes their rows. In each row the optimiser's state follows the values; see
-// dense_state().
+// "output". shape.h describes their rows. In each row the parameters are followed by the
+// optimiser's state for them, whose size dense_state() gives. `Dense` in a name refers to this
+// family of models.
 #pragma once
 
 #include <map>
@@ -32,9 +33,9 @@ struct DenseOptions {
   float dropout = 0;  // share of the outputs of hidden layers that a step leaves out
   uint32_t batch = 64;
   DenseAugmentation change;  // the augmentation of training images
-  // A block is a part of the examples that is assigned to one worker.
+  // The examples are divided into *blocks*, the parts that are assigned to one worker at a time.
   uint32_t workers = 1;     // this many blocks can be trained at the same time
-  Parallelism parallelism;  // how the workers share what they learn
+  Parallelism parallelism;  // how many workers there are, and how they synchronise
   uint64_t seed = 1;
 
   float usual_rate() const {
@@ -56,10 +57,12 @@ struct DenseInput {
   DenseImageShape shape;  // tabular data: one pixel with a channel for each feature
   uint32_t classes = 0;
   // How an example is converted into an input. This is saved with the model, because predictions
-  // need it: `facts` are named numbers, and `known` is free text.
+  // need it: `facts` are named numbers, such as the size of an image, and `known` is a text that
+  // describes the columns of tabular data.
   std::map<std::string, double> facts;
   std::string known;
-  // What the rows of the first table stand for. Empty if they do not depend on the data.
+  // What the rows of the first table stand for, such as features of the data, so that a resumed run
+  // can match them to the saved rows. Empty if they do not depend on the data.
   std::vector<RowKind> rows;
 };
 
@@ -78,14 +81,15 @@ class DenseTask : public Task {
   // The numbers that are saved with the model: height, width, channels, classes and convolutions.
   // For images there are also mean_C and deviation_C, which normalise the bytes of channel C.
   std::map<std::string, double> facts() const override;
-  // Writes the text that is saved with the model.
+  // Writes DenseInput::known, the text that is saved with the model.
   void known(const std::function<void(std::string_view)>& write) const override {
     if (!input_.known.empty()) write(input_.known);
   }
   std::vector<std::vector<RowKind>> row_kinds() const override { return {input_.rows}; }
   // Divides the examples into blocks, for DenseOptions::workers workers. The argument is ignored.
   BlockPlan plan(uint32_t workers) const override;
-  // The loss is the cross-entropy. Throws Error if it is no longer finite.
+  // Trains on the block that `work` names, and updates the tables through `params`. The loss is the
+  // cross-entropy. Throws Error if it is no longer finite.
   LossSum train(const Work& work, Parameters& params) const override;
 
   double baseline_loss() const override;  // the loss of uniform guessing: log(classes)

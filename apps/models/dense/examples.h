@@ -1,5 +1,6 @@
-// Supplies the examples for a neural net batch by batch, in stored or in shuffled order. A batch is
-// a pure function of seed, epoch and position, so any worker can make it.
+// Supplies the examples for a neural network (the built-in model that is called "dense") batch by
+// batch, in stored or in shuffled order. A batch is a pure function of seed, epoch and position, so
+// any worker can make it.
 #pragma once
 
 #include <cstdint>
@@ -12,7 +13,7 @@ namespace hemiola {
 
 class DenseExamples {
  public:
-  // The labels must outlive this.
+  // `labels` has the class of each example, and must outlive this object.
   explicit DenseExamples(std::span<const uint8_t> labels) : labels_(labels) {}
   virtual ~DenseExamples() = default;
 
@@ -22,7 +23,7 @@ class DenseExamples {
   // of a batch) and `labels`.
   void fill(size_t first, std::span<uint8_t> labels, const DensePlanes& to) const;
 
-  // The same in the epoch's shuffled order, with augmentation.
+  // The same in the epoch's shuffled order, with data augmentation (random changes of the inputs).
   void fill_shuffled(uint64_t seed, uint32_t epoch, size_t first, std::span<uint8_t> labels,
                      const DensePlanes& to) const;
 

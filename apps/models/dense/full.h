@@ -1,6 +1,8 @@
-// A fully connected layer: out = in * weights + bias, optionally followed by ReLU. layer.h
-// describes the methods. They work on a batch of `n` examples, whose activations are in
-// DensePlanes; `d_out` and `d_in` are the gradients of `out` and `in`.
+// A fully connected layer (out = in * weights + bias, optionally followed by ReLU) of the built-in
+// neural network, which is called "dense". layer.h describes the methods. They work on a batch of
+// `n` examples, whose activations are in the buffers `in` and `out`; `d_out` and `d_in` are the
+// gradients of `out` and `in`. `weights` has the addresses of the rows of parameters: one row for
+// each input, and then the biases.
 #pragma once
 
 #include "models/dense/layer.h"
@@ -9,15 +11,19 @@ namespace hemiola {
 
 class DenseFull : public DenseLayerOp {
  public:
+  // `layer` has the layer's sizes, `kernels` are the matrix routines for this CPU, and `batch` is
+  // the largest number of examples in a batch.
   DenseFull(const DenseLayer& layer, const DenseKernels& kernels, size_t batch);
 
   void forward(const RowPlaces& weights, const DensePlanes& in, const DensePlanes& out,
                size_t n) override;
   void backward(const RowPlaces& weights, const DensePlanes& in, const DensePlanes& out,
                 float* d_out, float* d_in, size_t n, float scale) override;
+  // The gradient of the weights that backward() has computed, multiplied by its `scale`.
   float* gradient() override;
-  // Like backward(), but adds `scale` times the gradient directly to the weights. REQUIRES:
-  // weights.at is null, which means that the rows are evenly spaced in one array.
+  // Like backward(), but adds `scale` times the gradient directly to the weights. Always returns
+  // true, which says that the layer supports this. REQUIRES: weights.at, the optional list of
+  // pointers to the rows, is null, which means that the rows are evenly spaced in one array.
   bool backward_in_place(const RowPlaces& weights, const DensePlanes& in, const DensePlanes& out,
                          float* d_out, float* d_in, size_t n, float scale) override;
 
@@ -31,7 +37,7 @@ class DenseFull : public DenseLayerOp {
   DenseLayer layer_;
   const DenseKernels& kernels_;
   size_t inputs_, outputs_;
-  std::vector<uint32_t> each_;            // 0, 1, 2, ...
+  std::vector<uint32_t> each_;            // 0, 1, 2, ...: offsets within one example
   std::vector<uint32_t> by_in_, by_out_;  // the offset of each example in `in` and in `out`
   // Scratch space for one operand of a matrix product, in the layout that the kernel needs.
   Arena<float> packed_;    // holds in turn the weights, their transpose and d_out

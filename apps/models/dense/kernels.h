@@ -1,10 +1,11 @@
-// The kernels of neural nets, for each instruction set. DenseKernels::plain is the scalar reference
-// for the tests.
+// The arithmetic routines of the built-in neural network (the model `dense`), compiled once for
+// each SIMD instruction set. DenseKernels::plain is the scalar reference for the tests.
 //
 // In a matrix product the left factor may be scattered in memory (DenseCells), and the right one is
 // *packed*, which means copied into the order in which the product reads it. So a convolution
-// multiplies the image itself, without copying its patches. This header must have no ordinary
-// inline functions, because it is compiled for several instruction sets (kernels/vec_kernels.h).
+// multiplies the image itself, without first copying its patches into a matrix (im2col). This
+// header must have no ordinary inline functions, because the linker might keep a version for an
+// instruction set that the processor lacks (kernels/vec_kernels.h).
 #pragma once
 
 #include <cstddef>
@@ -21,19 +22,20 @@ struct DenseCells {
   const uint32_t* column = nullptr;
 };
 
-// How a gradient changes the values of a row; the optimiser's `state` is in the same row.
-// momentum: Polyak's; nesterov: Sutskever et al., On the Importance of Initialization and Momentum
-// (ICML 2013); adam: with decoupled weight decay, Loshchilov, Hutter (ICLR 2019), Algorithm 2.
+// The optimiser and its settings, which say how a gradient changes one row of a weight matrix. The
+// optimiser's state is stored in the same row. `momentum` is Polyak's heavy-ball method. `nesterov`
+// follows Sutskever et al., On the Importance of Initialization and Momentum (ICML 2013). `adam`
+// has decoupled weight decay, as in Loshchilov, Hutter (ICLR 2019), Algorithm 2.
 struct DenseStep {
   enum class Kind : uint8_t { sgd, momentum, nesterov, adagrad, adam };
 
   Kind kind = Kind::sgd;
-  float rate = 0;
+  float rate = 0;  // the learning rate
   float momentum = 0;
   // Weight decay. It is added to the gradient, except that Adam applies it directly to the values,
   // multiplied by the learning rate.
   float l2 = 0;
-  float shrink = 1;  // factor on the gradient
+  float shrink = 1;  // multiplies the gradient; below 1 when the gradient is clipped
 };
 
 // The decay rates of Adam's running means, beta1 and beta2.
@@ -45,7 +47,8 @@ constexpr float kAdamMean = 0.9f, kAdamSquares = 0.999f;
   return kind == DenseStep::Kind::sgd ? 0 : kind == DenseStep::Kind::adam ? 2 * n + 2 : n;
 }
 
-// Packed matrices are padded to a multiple of at most this many columns.
+// The columns of a packed matrix are padded to a multiple of a number that depends on the
+// instruction set, and is at most this. dense_rounded() rounds up to a multiple of kDenseWidest.
 constexpr size_t kDenseWidest = 16;
 [[gnu::always_inline]] constexpr size_t dense_rounded(size_t n) {
   return (n + kDenseWidest - 1) / kDenseWidest * kDenseWidest;
@@ -55,8 +58,8 @@ struct DenseKernels {
   static const DenseKernels plain, baseline, avx2, avx512;  // `baseline` runs on any CPU
 
   // Packs rows 0 .. k-1 with n columns as the right factor of a product. `rows` gives the address
-  // of each row. `packed` has room for k times n floats, with n rounded up to kDenseWidest, and is
-  // aligned to 64 bytes.
+  // of each row. `packed` has room for k times n floats, with n rounded up by dense_rounded(), and
+  // is aligned to 64 bytes.
   void (*pack)(const RowPlaces& rows, size_t k, size_t n, float* packed);
 
   // Packs the transpose of rows 0 .. n-1, columns 0 .. depth-1: column i becomes row first + i of
@@ -64,36 +67,38 @@ struct DenseKernels {
   void (*pack_transposed)(const RowPlaces& rows, size_t n, size_t depth, size_t first, size_t k,
                           float* packed);
 
-  // c = scale * a * b, or c += it with `add`. a is m x k; b is k x n and packed; rows of c are ld
-  // floats apart.
+  // c = scale * a * b, or c += scale * a * b if `add` is set. a is m x k; b is k x n and packed;
+  // rows of c are ld floats apart.
   void (*multiply)(const DenseCells& a, size_t m, size_t k, const float* packed, size_t n,
                    float scale, float* c, size_t ld, bool add);
 
-  // c = a * b, where b is not packed: its rows are `apart` floats apart. Packing pays only for
-  // many rows of a. REQUIRES: kDenseWidest divides n.
+  // c = a * b, where b is not packed: its rows are `apart` floats apart. Packing is worth its cost
+  // only if a has many rows. REQUIRES: kDenseWidest divides n.
   void (*multiply_unpacked)(const DenseCells& a, size_t m, size_t k, const float* b, size_t apart,
                             size_t n, float* c, size_t ld);
 
-  // to[i] = (bytes[i] - mean[i]) * scale[i].
+  // Converts n bytes of an input image to floats: to[i] = (bytes[i] - mean[i]) * scale[i].
   void (*normalise)(const uint8_t* bytes, const float* mean, const float* scale, size_t n,
                     float* to);
 
   // y[i][j] += bias[j] for m rows of n floats; then with relu, negative values become 0.
   void (*add_bias)(float* y, size_t m, size_t n, const float* bias, bool relu);
 
-  // The gradient of relu: sets d[i] = 0 where y[i] is 0.
+  // The gradient of relu: sets the gradient d[i] to 0 where the output y[i] is 0.
   void (*mask)(float* d, const float* y, size_t n);
 
   // to[j] += scale * the sum of column j of d, which has m rows of n floats, ld apart.
   void (*add_columns)(const float* d, size_t m, size_t n, size_t ld, float scale, float* to);
 
   // Max pooling, bias and relu: to = max(0, bias + the largest of 2 x 2 pixels). `top` and `bottom`
-  // are rows of 2 * pixels pixels with n values each. `which` is the place of the first largest
+  // are two adjacent rows of the image. Each is twice as wide as the output row, which has `pixels`
+  // pixels of n channels. For each output, `which` receives the position of the first largest
   // value: 0 and 1 in `top`, 2 and 3 in `bottom`. It is 4 where relu has made the output 0.
   void (*pool)(const float* top, const float* bottom, size_t pixels, size_t n, const float* bias,
                float* to, uint8_t* which);
 
-  // The gradient of pool(): each value of d goes to the place of the largest, the others become 0.
+  // The gradient of pool(): each value of d goes to the position that `which` names, and the other
+  // positions become 0.
   void (*unpool)(const float* d, const uint8_t* which, size_t pixels, size_t n, float* top,
                  float* bottom);
 

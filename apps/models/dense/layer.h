@@ -1,4 +1,5 @@
-// Computes one layer for a batch: its output, and the gradients of its weights and input.
+// Computes one fully connected or convolutional layer of the built-in neural network (the model
+// `dense`) for a batch: its output, and the gradients of its weights and input.
 //
 // Thread safety: belongs to one worker. The constructors allocate all memory.
 #pragma once
@@ -12,7 +13,8 @@
 
 namespace hemiola {
 
-// A batch of images between two layers. Each is surrounded by `around` pixels of zeros.
+// A batch of images between two layers. Each is surrounded by `around` pixels of zeros. The output
+// of a fully connected layer is an image of one pixel, with a channel for each value.
 class DensePlanes {
  public:
   DensePlanes() = default;
@@ -29,6 +31,7 @@ class DensePlanes {
   size_t pitch() const { return (shape_.width + 2 * around_) * size_t{shape_.channels}; }
   // Floats from one image to the next.
   size_t image() const { return image_; }
+  // The number of images for which there is room.
   size_t capacity() const { return batch_; }
   // begin() is the start of image i, including its zero padding. row() is the first real pixel in
   // its row y.
@@ -61,17 +64,19 @@ class DenseLayerOp {
   virtual void backward(const RowPlaces& weights, const DensePlanes& in, const DensePlanes& out,
                         float* d_out, float* d_in, size_t n, float scale) = 0;
 
-  // The gradient of the weights, in rows of `outputs` floats like the weights themselves.
+  // The gradient of the weights, in rows like theirs, with one float for each output of the layer.
   virtual float* gradient() = 0;
 
-  // Like backward(), but adds the gradient to the weights. Returns false and does nothing if the
-  // layer does not support this. Fully connected layers do.
+  // Like backward(), but adds the gradient times `scale` directly to the weights, so a negative
+  // `scale` makes it an SGD step. Returns false and does nothing if the layer does not support
+  // this. Fully connected layers do.
   virtual bool backward_in_place(const RowPlaces&, const DensePlanes&, const DensePlanes&, float*,
                                  float*, size_t, float) {
     return false;
   }
 };
 
+// `kernels` are the arithmetic routines to use, and `batch` is the largest number of examples.
 std::unique_ptr<DenseLayerOp> make_dense_layer_op(const DenseLayer& layer,
                                                   const DenseKernels& kernels, size_t batch);
 

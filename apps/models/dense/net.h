@@ -1,5 +1,6 @@
 // The forward and backward pass of a neural network for one batch: class scores, the softmax
-// cross-entropy loss, and the gradients of all weights.
+// cross-entropy loss, and the gradients of all weights. This is Hemiola's built-in model `dense`,
+// hence the prefix of the names, but its layers may also be convolutional.
 //
 // Thread safety: belongs to one worker. The constructor and the first use allocate all memory.
 #pragma once
@@ -22,9 +23,11 @@ struct DenseDropout {
 
 class DenseNet {
  public:
+  // `kernels` are the arithmetic routines to use, and `batch` is the largest number of examples.
   DenseNet(const std::vector<DenseLayer>& layers, const DenseKernels& kernels, size_t batch);
 
-  // Put the batch's images here, row by row.
+  // The caller writes the batch's examples here before forward(). DensePlanes hold a batch of
+  // images, each stored as rows of pixels.
   const DensePlanes& input() const { return planes_.front(); }
 
   // Computes the scores of n examples. weights[l] has the addresses of the rows of layer l's weight
@@ -37,8 +40,9 @@ class DenseNet {
 
   struct Outcome {
     double loss = 0;
-    double right = 0;  // images whose label has the highest score
+    double right = 0;  // the number of examples whose true class has the highest score
   };
+  // After forward(): evaluates the scores against the true classes.
   Outcome outcome(std::span<const uint8_t> labels) const;
 
   // Computes the gradients of the mean loss, and returns what outcome() does. Call it after
@@ -62,10 +66,10 @@ class DenseNet {
   void drop(size_t l, float* x, size_t n) const;
 
   std::vector<DenseLayer> layers_;
-  DenseDropout dropout_;  // of the last forward()
-  std::vector<std::unique_ptr<DenseLayerOp>> ops_;
-  std::vector<DensePlanes> planes_;  // the input, what is between layers, and the output
-  std::vector<Arena<float>> d_;      // gradients of planes_[1..]; allocated by backward()
+  DenseDropout dropout_;                            // of the last forward()
+  std::vector<std::unique_ptr<DenseLayerOp>> ops_;  // the computation of each layer
+  std::vector<DensePlanes> planes_;                 // the input, then the output of each layer
+  std::vector<Arena<float>> d_;  // gradients of planes_[1..]; allocated by backward()
 };
 
 }  // namespace hemiola

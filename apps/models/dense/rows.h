@@ -11,23 +11,28 @@
 
 namespace hemiola {
 
-// The weights of layer l are the rows of parameter table l. Thread safety: belongs to one worker.
+// The weights of layer l are the rows of table l, a matrix of parameters that may be spread over
+// the nodes. It has one row for each input of the layer, and one for the biases. `params` is the
+// worker's interface to the tables. "Dense" is the name of the built-in neural network model.
+// Thread safety: belongs to one worker.
 class DenseRows {
  public:
   DenseRows(const std::vector<DenseLayer>& layers, Parameters& params);
 
-  // Tells the engine that the next `steps` steps need all rows, so that it can fetch them early.
+  // Announces that the next `steps` training steps need all rows, so that they can be fetched
+  // early.
   void prefetch(uint32_t steps);
 
-  // For each layer, the addresses of its rows, valid for one training step.
+  // For each layer, the addresses of its rows, valid for one training step. `access` says whether
+  // the worker only reads them or also changes them.
   std::span<const RowPlaces> fetch(Access access);
 
-  // Whether all rows are on this node and need no latches (the locks of single rows), so that a
-  // matrix product may update them in place.
+  // Whether each table is one array on this node whose rows need no locks, so that the matrix
+  // product that computes a gradient may add it directly to the weights.
   bool plain() const { return plain_; }
 
   // Updates layer l by its gradient, which has a row for each weight row, with one float for each
-  // output of the layer.
+  // output of the layer. `step` has the optimiser and its settings, such as the learning rate.
   void update(size_t l, const float* gradient, const DenseKernels& kernels,
               const DenseStep& step) const;
 
@@ -40,8 +45,8 @@ class DenseRows {
 
   const std::vector<DenseLayer>& layers_;
   Parameters& params_;
-  std::vector<RowPlaces> places_;
-  std::vector<Fetched> fetched_;  // for tables that are not entirely on this node
+  std::vector<RowPlaces> places_;  // by layer: the addresses of its rows
+  std::vector<Fetched> fetched_;   // for tables that are not entirely on this node
   bool plain_ = true;
 };
 

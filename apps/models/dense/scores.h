@@ -1,5 +1,7 @@
-// Classifies the examples of a file with a saved neural network. ScoreRequest names the file and
-// receives the output.
+// Classifies the examples of a file with a saved neural network (the built-in model that is called
+// "dense"). A ScoreRequest names the file and has a callback that receives the output, one line for
+// each example. The returned ScoredFile has statistics of the file, including the quality of the
+// predictions if the file has labels.
 #pragma once
 
 #include "data/tabular/libsvm.h"
@@ -13,8 +15,8 @@ namespace hemiola {
 // `options` are those that the model was trained with.
 ScoredFile dense_scores(const DenseOptions& options, const ModelReader& model,
                         const ScoreRequest& wanted);
-// The same for tabular data, or for sparse examples if `libsvm` is set. Classes have the same names
-// as in the training data.
+// The same for tabular data, or, if `libsvm` is not null, for sparse examples in the LIBSVM format.
+// Classes have the same names as in the training data.
 ScoredFile dense_table_scores(const DenseOptions& options, const LibsvmOptions* libsvm,
                               const ModelReader& model, const ScoreRequest& wanted);
 

@@ -1,5 +1,6 @@
-// Turns tabular data, such as CSV files, and sparse examples (LIBSVM's format) into inputs of a
-// neural net. Each feature is one input, normalised to mean 0 and deviation 1 over the training
+// Turns tabular data, such as CSV files, and sparse examples (LIBSVM's format) into inputs of
+// Hemiola's built-in neural network. The network is called `dense`, hence the prefix of the names
+// here. Each feature is one input, normalised to mean 0 and standard deviation 1 over the training
 // data.
 #pragma once
 
@@ -24,13 +25,14 @@ struct DenseTable : NamedExamples {
   }
 };
 
-// Reads the data into `into`, which must be empty. `run` runs tasks, possibly in parallel. Throws
-// Error with file and line, and for more inputs than a net can have.
+// Reads the data into `into`, which must be empty. `run` runs parts of the work, possibly on
+// several threads. Throws Error for malformed data, naming the file and the line, and if there are
+// more features than a net can have inputs.
 void read_dense_table(const DataOptions& data, const LibsvmOptions& libsvm, const Runner& run,
                       DenseTable& into);
 
-// Reads sparse examples that a net shall score into `into.test`. A label that is none of the
-// classes becomes NaN.
+// Reads sparse examples whose classes a trained net is to predict, and stores them in `into.test`.
+// A label that is none of the classes becomes NaN.
 void read_sparse_to_score(const std::string& path, LibsvmOptions libsvm, const Runner& run,
                           const std::vector<std::string>& classes, DenseTable& into);
 
@@ -38,23 +40,28 @@ void read_sparse_to_score(const std::string& path, LibsvmOptions libsvm, const R
 struct DenseColumns {
   std::vector<std::string> classes;
   std::vector<float> mean, deviation;  // by input
-  std::string form;                    // describes the format of the training data
+  // Describes the labels and columns of the training file, so that other files can be read in the
+  // same way.
+  std::string form;
 
   explicit DenseColumns(const DenseTable& table);
   // Parses the output of text().
   explicit DenseColumns(const std::string& text);
+  // Serialises all members.
   std::string text() const;
 };
 
-// Fills the batches of a net with normalised sparse examples.
+// Fills the input batches of a net with normalised sparse examples (*records*).
 class DenseRecords final : public DenseExamples {
  public:
-  // `examples` and `classes` must outlive this. Features that `columns` does not have are ignored.
+  // `classes` has the class of each example. It and `examples` must outlive this. Features that
+  // `columns` does not have are ignored.
   DenseRecords(const SparseExamples& examples, std::span<const uint8_t> classes,
                const DenseColumns& columns);
 
  private:
-  // Writes an example to position i of the batch `to`. `seed` is only for augmenting images.
+  // Writes an example to position i of the batch `to`. `seed` is ignored here; other subclasses of
+  // DenseExamples use it to augment images.
   void put(size_t example, std::optional<uint64_t> seed, size_t i,
            const DensePlanes& to) const override;
 

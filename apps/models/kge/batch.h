@@ -1,7 +1,9 @@
-// Trains knowledge-graph embeddings on one batch of triples. Each triple gives two *questions*,
-// (head, relation, ?) and (?, relation, tail). A trainer computes a vector and a loss for each
-// question, and updates the rows (embeddings) of the entities and relations. A *slot* is the
-// position of a row among the distinct rows of the batch (rows.h).
+// Trains knowledge-graph embeddings (KGE) on one batch of (head, relation, tail) triples. Each
+// triple gives two *questions*, (head, relation, ?) and (?, relation, tail). For each question, a
+// trainer combines the two given embeddings into a vector, and scores the true answer and some
+// *negatives* (randomly drawn wrong answers) against it. It then updates the embeddings, which are
+// the *rows* of two tables, one for entities and one for relations. A *slot* is the position of a
+// row among the distinct rows of the batch (rows.h).
 #pragma once
 
 #include <span>
@@ -16,23 +18,23 @@ namespace hemiola {
 
 struct KgeBatch {
   std::span<const KgeTriple> triples;
-  // The negative samples. For KgeShared they are one set for the whole batch. For KgeOwn each
-  // triple has its own: false tails, then false heads.
+  // The negative samples. For the trainer KgeShared they are one set for the whole batch. For the
+  // trainer KgeOwn each triple has its own: false tails, then false heads.
   std::span<const Key> negatives;
-  float rate = 0;
+  float rate = 0;     // the learning rate
   uint64_t seed = 0;  // for dropout
-  // For each table, factors that lower the early learning rate of frequently used rows. May be
-  // empty.
+  // For each table, factors that lower the learning rate of frequently used rows early in training.
+  // May be empty.
   std::span<const HotRowWarmup> warmups;
-  uint64_t step = 1;  // counted over the whole run and all workers
+  uint64_t step = 1;  // this batch's number, counted over all epochs and all workers
 
   float rate_of(TableId table, Key key) const {
     return warmups.empty() ? rate : rate * warmups[table.value].at(key, step);
   }
 };
 
-// The base of the two trainers, KgeShared (shared.h) and KgeOwn (own.h). Thread safety: belongs to
-// one thread.
+// The base class of the two trainers, KgeShared (shared.h) and KgeOwn (own.h). Thread safety:
+// belongs to one thread.
 class KgeTrainer {
  public:
   KgeTrainer(const KgeShape& shape, const KgeOptions& options, const KgeKernels& kernels);
@@ -47,11 +49,12 @@ class KgeTrainer {
   // Returns the loss of one question from the `scores` of its n negatives and the score of its true
   // answer (`positive`), and replaces each score by the derivative of the loss with respect to it.
   float loss(float* scores, size_t n, float* positive) const;
-  // The update parameters for the rows of a table, before the penalties are weighted by how often
-  // the batch uses a row.
+  // The optimiser's settings for the rows of a table, before the regularisation weights (L2 and N3)
+  // are multiplied by how often the batch uses a row.
   KgeUpdate update_of(TableId table, float rate) const;
-  // Puts the batch's relations into *spread form*, by slot. That form differs from the stored row
-  // only for RotatE, whose angles become complex numbers.
+  // Converts the batch's relations into the form in which they are used for scoring, called *spread
+  // form*. It differs from the stored row only for the model RotatE, whose angles become complex
+  // numbers. relation() then returns the converted row of a slot.
   void spread(const KgeRows& relations);
   const float* relation(const KgeRows& relations, size_t slot) const;
   // A gradient step for the relations. `d` has their gradients by slot, in spread form and `ld`
@@ -62,10 +65,10 @@ class KgeTrainer {
   const KgeShape& shape_;
   const KgeOptions& options_;
   const KgeKernels& kernels_;
-  const KgeQuestions questions_;
+  const KgeQuestions questions_;  // computes the vectors of questions, and their gradients
 
  private:
-  std::vector<float> spread_;
+  std::vector<float> spread_;  // the relations in spread form, by slot
 };
 
 }  // namespace hemiola

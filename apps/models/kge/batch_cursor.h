@@ -16,12 +16,14 @@
 
 namespace hemiola {
 
-// Block b begins at triple b * triples() of the epoch's order, and is cut into batches.
+// How the training triples are divided into blocks, and those into batches. Block b begins at
+// position b * triples() of the epoch's shuffled order of the triples.
 struct KgeCut {
   uint64_t triples_in_all = 0;
-  uint32_t batch = 0;  // triples
+  uint32_t batch = 0;  // the number of triples in a batch
   uint32_t batches_in_block = 0;
 
+  // The number of triples in a full block. The last block may have fewer.
   uint64_t triples() const { return uint64_t{batch} * batches_in_block; }
   uint32_t blocks() const {
     return static_cast<uint32_t>((triples_in_all + triples() - 1) / triples());
@@ -34,10 +36,12 @@ struct KgeCut {
 
 class KgeBatchCursor {
  public:
-  // `work` names the epoch, the block and the worker's next block. `params` gives access to rows.
+  // `work` names the epoch, the block and the worker's next block. `shape` has the sizes of the
+  // model, and `params` gives access to its embedding rows.
   KgeBatchCursor(const KgeCut& cut, const TripleSpans& train, const KgeShape& shape,
                  const KgeOptions& options, const Work& work, Parameters& params);
-  // Stores the negatives that were requested for the next block in Parameters::next_block_samples.
+  // Leaves the requests for the next block's negatives in Parameters::next_block_samples, where
+  // that block's cursor finds them.
   ~KgeBatchCursor();
   KgeBatchCursor(const KgeBatchCursor&) = delete;
   KgeBatchCursor& operator=(const KgeBatchCursor&) = delete;
@@ -45,8 +49,8 @@ class KgeBatchCursor {
   uint32_t batches() const { return own_batches_; }
   std::span<const KgeTriple> batch(uint32_t number) const;
 
-  // Call this before training on batch `number`. It returns that batch's negatives, and prefetches
-  // for the later batches within the lookahead.
+  // Call this before training on batch `number`. It returns that batch's negatives as the row
+  // numbers of entities, and prefetches for the next `options.lookahead` batches.
   std::span<const Key> begin(uint32_t number);
 
  private:
@@ -65,7 +69,7 @@ class KgeBatchCursor {
   uint32_t own_batches_;            // the number of batches in this block
   std::vector<size_t> ends_;        // where each batch ends in triples_
   std::vector<Parameters::Samples> announced_;  // the request for each batch's negatives
-  std::vector<Key> negatives_, keys_;
+  std::vector<Key> negatives_, keys_;           // begin()'s result; scratch space
 };
 
 }  // namespace hemiola

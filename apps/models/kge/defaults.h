@@ -6,8 +6,8 @@
 // settings follow the number of entities and the density, which is the number of triples per
 // entity. docs/models/kge.md has the formulas and the measurements behind them.
 //
-// A value that the user has set always wins. After that comes the value of the run that is resumed,
-// so that a graph may grow without changing the shape of its model.
+// A value that the user has set always wins. Otherwise, a run that resumes an earlier one keeps
+// that run's value, so that a graph may grow without changing the dimension of its embeddings.
 #pragma once
 
 #include <cstdint>
@@ -23,23 +23,27 @@
 namespace hemiola {
 
 struct GraphSize {
-  uint64_t triples = 0;  // of the training data, including the part that is held out of them
+  uint64_t triples = 0;  // in the training file, including those held out for evaluation
   uint64_t entities = 0;
 };
 
 class KgeDefaults {
  public:
-  using Values = std::map<std::string, std::string>;  // by key, as `key=value` would set them
+  // Maps a setting's name to its value, both as a user would write them in `key=value`.
+  using Values = std::map<std::string, std::string>;
 
-  // A setting for which 0 is a value of its own, and so cannot stand for "auto".
+  // A number that the user has given for a setting in which 0 is a valid value, and so cannot stand
+  // for "auto". name() returns the number as text.
   template <class Number>
   struct Explicit {
     Number value;
     std::string name() const { return number_text(value); }
   };
 
-  // Declares model.negatives, model.n3 (the weight of the N3 penalty) and model.dropout. The other
-  // two settings, model.dim and train.learning_rate, are "auto" while they are 0 in KgeOptions.
+  // Registers three settings with the parser `settings`: model.negatives (the number of negative
+  // samples), model.n3 (the weight of the N3 penalty on the cubed magnitudes of the embeddings'
+  // components) and model.dropout. The other two settings, model.dim and train.learning_rate, are
+  // "auto" while they are 0 in KgeOptions.
   void declare(Settings& settings);
 
   // Whether `key` is one of these five settings.
@@ -50,6 +54,7 @@ class KgeDefaults {
   Values choose(const GraphSize& graph, const Values& resumed, KgeOptions& options) const;
 
  private:
+  // Empty means "auto".
   std::optional<Explicit<uint32_t>> negatives_;
   std::optional<Explicit<float>> n3_, dropout_;
 };

@@ -1,15 +1,18 @@
-// The inner loops of knowledge-graph embeddings, for each instruction set. This header must not
-// have inline functions; kernels/vec_kernels.h explains why.
+// The inner loops of knowledge-graph embeddings (KGE), for each instruction set. This header must
+// not have inline functions, because the linker might keep a copy with instructions that the
+// machine lacks (kernels/vec_kernels.h).
 //
-// A *question*, such as (head, relation, ?), is a vector q, and an *answer* is an entity. The score
-// of an answer e is q.e, or minus the distance of q and e. Rows of complex numbers have all real
-// parts first, then all imaginary parts.
+// A *question*, such as (head, relation, ?), is represented by a vector q, and an *answer* is an
+// entity, represented by its embedding e. A *row* is such a vector of floats, and RowPlaces gives
+// the addresses of several rows. The score of an answer e is q.e, or minus the distance of q and e.
+// Rows of complex numbers have all real parts first, then all imaginary parts.
 #pragma once
 
 #include "hemiola/kernels/row_places.h"
 
 namespace hemiola {
 
+// How the score is computed from q and e.
 enum class KgeMatch : unsigned char {
   dot,     // q . e
   l1,      // -sum |q - e|
@@ -17,17 +20,19 @@ enum class KgeMatch : unsigned char {
   moduli,  // -sum |q - e| of complex numbers
 };
 
+// The parameters of the loss self_adversarial, a logistic loss that stresses high-scoring wrong
+// answers (*negatives*). The other losses ignore them.
 struct KgeLossStep {
   float margin = 0;       // is added to a score before the sigmoid
-  float temperature = 0;  // self_adversarial weights negatives by softmax(temperature * score)
+  float temperature = 0;  // the negatives are weighted by softmax(temperature * score)
 };
 
 // The parameters of one optimiser step on a row.
 struct KgeUpdate {
   size_t values = 0;  // the row's floats, without AdaGrad's state, which follows them
   bool adagrad = false;
-  bool by_row = false;   // AdaGrad keeps one sum for the row instead of one for each value
-  bool complex = false;  // for n3: the values are complex numbers
+  bool by_row = false;   // AdaGrad keeps one accumulator for the row, not one for each value
+  bool complex = false;  // for the N3 penalty: the values are complex numbers
   float rate = 0;        // the learning rate
   // The weights of the L2 penalty and of the N3 penalty (the sum of cubed magnitudes), multiplied
   // by how often the row occurs in the batch.
@@ -35,10 +40,13 @@ struct KgeUpdate {
   float n3 = 0;
 };
 
-// Rows of matrices are `ld` floats apart. A packed matrix has panels of `panel` columns; each panel
-// has its k rows one after the other. The last one is padded with zeros.
+// Rows of matrices are `ld` floats apart. To *pack* a matrix is to copy it into the order in which
+// a product reads it: it is cut into *panels* of `panel` columns, and each panel has its k rows one
+// after the other. The last panel is padded with zeros.
 struct KgeKernels {
-  static const KgeKernels plain, baseline, avx2, avx512;  // kernels/vec.h selects one
+  // kernels/vec.h selects one of these. `plain` is a scalar reference for tests, and `baseline`
+  // uses only the vector instructions that every supported processor has.
+  static const KgeKernels plain, baseline, avx2, avx512;
 
   size_t panel = 0;
 
@@ -47,17 +55,19 @@ struct KgeKernels {
   // Packs k rows of n floats as a k x n matrix.
   void (*pack_rows)(const RowPlaces& rows, size_t k, size_t n, float* packed) = nullptr;
 
-  // c = a b, or c += a b with `add`; a is m x k, b is k x n.
-  // a(i, j) is a[i * row_step + j * k_step]. Writes whole panels of c. A value of c depends only on
-  // its row of a and column of b, to the last bit.
+  // c = a b, or c += a b with `add`; a is m x k, and b is the k x n matrix `packed`. Element (i, j)
+  // of a is a[i * row_step + j * k_step]. The kernel writes whole panels of c, so the rows of c
+  // need room for n rounded up to a multiple of `panel`. A value of c depends only on its row of a
+  // and column of b, to the last bit.
   void (*multiply)(const float* a, size_t row_step, size_t k_step, size_t m, size_t k,
                    const float* packed, size_t n, float* c, size_t ld, bool add) = nullptr;
   // Scores of n answers, packed as columns, to m questions of k floats. For l1 and moduli only.
   // Writes whole panels. A score depends only on its question and answer, to the last bit.
   void (*distances)(KgeMatch match, const float* q, size_t ld_q, size_t m, size_t k,
                     const float* packed, size_t n, float* scores, size_t ld) = nullptr;
-  // w(i, j) is the gradient of the loss by score (i, j). Adds the gradients of the questions to dq,
-  // and those of the answers to de. Answers are rows, ld_e apart. For l1 and moduli only.
+  // w(i, j) is the derivative of the loss with respect to the score of answer j to question i. Adds
+  // the gradients of the questions to dq, and those of the answers to de. Answers are rows, ld_e
+  // apart. For l1 and moduli only.
   void (*distance_gradients)(KgeMatch match, const float* q, size_t ld_q, size_t m, size_t k,
                              const float* e, size_t ld_e, size_t n, const float* w, size_t ld_w,
                              float* dq, float* de) = nullptr;
@@ -69,9 +79,11 @@ struct KgeKernels {
   void (*match_gradient)(KgeMatch match, const float* q, const float* e, size_t k, float score,
                          float w, float* dq, float* de) = nullptr;
 
-  // For l2: computes scores from the answers' dot products with q, and from squared lengths.
+  // For l2: replaces the answers' dot products with q, which are in `scores`, by their scores.
+  // `q_square` and `squares` are the squared lengths of q and of the answers.
   void (*from_dots)(float* scores, size_t n, float q_square, const float* squares) = nullptr;
-  // For l2: divides each w[j] by its distance, which is -scores[j]. Returns the sum of w.
+  // For l2: divides each w[j], the loss's derivative with respect to scores[j], by the distance
+  // -scores[j]. Returns the sum of w.
   float (*by_distance)(float* w, const float* scores, size_t n) = nullptr;
 
   // The losses of one question. `positive` is the score of its true answer, and `scores` are those
@@ -83,13 +95,13 @@ struct KgeKernels {
   float (*self_adversarial)(float* scores, size_t n, float* positive,
                             const KgeLossStep& step) = nullptr;
 
-  // out = a b for n complex numbers, or out += a b with `add`. With `conjugate` it uses the complex
-  // conjugate of b.
+  // The element-wise product out = a b for n complex numbers, or out += a b with `add`. With
+  // `conjugate` it uses the complex conjugate of b.
   void (*complex_product)(float* out, const float* a, const float* b, size_t n, bool conjugate,
                           bool add) = nullptr;
   // The same for real numbers.
   void (*product)(float* out, const float* a, const float* b, size_t n, bool add) = nullptr;
-  // out: n cosines, then n sines.
+  // Writes the cosines of the n angles in `phases` to `out`, followed by their sines.
   void (*cos_sin)(float* out, const float* phases, size_t n) = nullptr;
 
   // Adds the gradients of the penalties to the gradient g, and then applies an optimiser step to

@@ -1,19 +1,23 @@
 // Knowledge-graph embeddings, which learn vectors for entities and relations such that true triples
 // (head, relation, tail) score higher than false ones.
 //
-// Each triple gives two queries, (h, r, ?) and (?, r, t), which this folder calls its questions. A
-// question is a vector computed from the two known rows, and its answers are entities. Training
-// scores the true answer against sampled negatives; evaluation ranks it among all entities.
+// Each triple gives two queries, (h, r, ?) and (?, r, t), which are called its *questions*. A
+// question is represented by a vector computed from the two given embeddings, and its answers are
+// entities. Training scores the true answer against sampled negatives; evaluation ranks it among
+// all entities.
 //
-// The *scorer* is the formula for the score of a triple:
+// The *scorer* is the formula for the score of a triple. Below, <...> is the sum of the
+// element-wise product, o is the element-wise product, and h' R t is a bilinear form with the
+// relation's matrix R.
 //   complex   Re <h, r, conj t>     Trouillon et al., Complex Embeddings (ICML 2016)
 //   distmult  <h, r, t>             Yang et al., Embedding Entities and Relations (ICLR 2015)
 //   rescal    h' R t                Nickel et al., A Three-Way Model (ICML 2011)
 //   transe    -|h + r - t|          Bordes et al., Translating Embeddings (NIPS 2013)
 //   rotate    -|h o r - t|, |r| = 1 Sun et al., RotatE (ICLR 2019)
 //
-// The parameters are in table 0, "entities", and table 1, "relations". A row holds an embedding,
-// then the optimiser's state. Negatives are drawn uniformly from all entities.
+// The parameters are in two *tables* (matrices): table 0, "entities", and table 1, "relations". A
+// row holds an embedding, then the optimiser's state. Negatives are drawn uniformly from all
+// entities.
 #pragma once
 
 #include <cstdint>
@@ -29,11 +33,12 @@
 
 namespace hemiola {
 
-class KgeFilter;  // the known true answers of questions
-struct KgeCut;    // how an epoch is divided into blocks and batches
-struct KgeKernels;
-struct KgeShape;
+class KgeFilter;    // the known true answers of questions
+struct KgeCut;      // how an epoch is divided into blocks and batches
+struct KgeKernels;  // the vectorised inner loops
+struct KgeShape;    // the sizes of the embeddings, and how they are scored
 
+// Triple i is (head[i], relation[i], tail[i]).
 struct TripleSpans {
   std::span<const uint32_t> head, relation, tail;
 
@@ -41,7 +46,7 @@ struct TripleSpans {
 };
 
 struct KgeData {
-  TripleSpans train, valid, test;  // must outlive the task
+  TripleSpans train, valid, test;  // the arrays must outlive the KgeTask
   uint32_t entities = 0;
   uint32_t relations = 0;
   bool test_is_from_train = false;  // `test` was held out of the training file
@@ -56,21 +61,21 @@ enum class KgeLoss : uint8_t {
 };
 
 // Whether questions share their negative samples. Besides the sampled ones, each question has one
-// more negative: the entity that it gives (h or t), which would often score best but is hardly ever
-// the answer.
+// more negative: the entity that occurs in the question itself (h or t), which would often score
+// best but is hardly ever the answer.
 enum class KgeSharing : uint8_t {
   shared,  // one set of negatives for all questions of a batch: allows matrix products
   own      // a set for each question
 };
 
-// AdaGrad stores a sum of squared gradients for each value, or only their mean for each row. The
-// latter needs half the memory and traffic.
+// AdaGrad stores a sum of squared gradients for each `value`, or only their mean for each `row`.
+// The latter needs half the memory and traffic.
 enum class KgeState : uint8_t { value, row };
 
 struct KgeOptions {
   KgeScorer scorer = KgeScorer::complex;
-  // Floats in a row, or complex numbers of 2 floats for complex and rotate. A relation of rescal
-  // has dim * dim.
+  // The length of an embedding: in floats, or for the scorers complex and rotate in complex numbers
+  // of 2 floats. A relation of rescal has dim * dim floats.
   uint32_t dim = 128;
   uint32_t norm = 1;        // transe, rotate: the L1 norm (1) or the L2 norm (2)
   bool reciprocal = false;  // (?, r, t) is asked as (t, r', ?), with a separate row for r'
@@ -81,21 +86,22 @@ struct KgeOptions {
   uint32_t negatives = 1000;  // for each of the two questions of a triple; 0: all entities
   KgeSharing sharing = KgeSharing::shared;
 
-  float n3 = 0;       // penalty on the cubed moduli of a triple's three rows
+  float n3 = 0;       // penalty on the cubed absolute values in a triple's three embeddings
   float l2 = 0;       // penalty on the squares of their values
-  float dropout = 0;  // probability that a value of a question is left out
+  float dropout = 0;  // probability that a value of a question's vector is set to 0
 
   Optimizer optimizer = Optimizer::adagrad;
   KgeState state = KgeState::value;
-  float rate = 0;  // 0: usual_rate()
-  RateSchedule schedule;
-  uint32_t batch = 512;  // triples in a step
+  float rate = 0;         // the learning rate; 0: usual_rate()
+  RateSchedule schedule;  // how the learning rate changes during training
+  uint32_t batch = 512;   // triples in a step
   // Steps in a block, the unit of work that a worker is assigned. 0 chooses 16, or fewer for small
   // data.
   uint32_t block = 0;
-  float init_scale = 0;     // deviation of the normal initial values; 0: depends on the scorer
+  // The standard deviation of the normally distributed initial values; 0: depends on the scorer.
+  float init_scale = 0;
   uint32_t lookahead = 4;   // rows and negatives are prefetched this many steps ahead
-  Parallelism parallelism;  // how the workers share what they learn
+  Parallelism parallelism;  // the number of workers, and how they synchronise the model
   uint64_t seed = 1;
 
   bool evaluate_test = true;    // metrics mrr, hits1, hits3, hits10
@@ -104,7 +110,7 @@ struct KgeOptions {
   float usual_rate() const { return optimizer == Optimizer::adagrad ? 0.1f : 0.01f; }
 };
 
-// The model with its data, as the trainer runs it. models/task.h explains the overridden methods.
+// The model with its data, in the form that the generic training loop runs (models/task.h).
 class KgeTask : public Task {
  public:
   // Throws Error for an id out of range or an impossible setting.
@@ -112,19 +118,28 @@ class KgeTask : public Task {
   ~KgeTask() override;
 
   std::vector<TableSpec> tables() const override;
+  // What the rows of each table stand for, so that a resumed run can match them to new data.
   std::vector<std::vector<RowKind>> row_kinds() const override;
+  // The distributions from which negatives are drawn.
   std::vector<SamplerSpec> samplers() const override;
+  // Writes the known true triples, which are saved with the model.
   void known(const std::function<void(std::string_view)>& write) const override;
+  // A worker is told its next block in advance, so that it can prefetch rows.
   bool looks_ahead() const override { return true; }
+  // How the nodes combine their updates under `merge`, a variant of local SGD that synchronises
+  // frequently used rows more often than others.
   MergePlan merge_plan() const override;
-  // Blocks are slices of a shuffle, a pure function of seed and epoch. The argument is not used.
+  // The blocks of an epoch. They are slices of a shuffled order of the triples, which depends only
+  // on the seed and the epoch. The argument is not used.
   BlockPlan plan(uint32_t workers) const override;
-  // The loss is that of a triple's two questions, without penalties. Throws Error if it is no
-  // longer finite.
+  // Trains on the block that `work` names; `params` gives access to the tables. The loss is that of
+  // a triple's two questions, without penalties. Throws Error if it is no longer finite.
   LossSum train(const Work& work, Parameters& params) const override;
 
   // Ranks the answers to (h, r, ?) and (?, r, t) among all entities except the other true answers
-  // in train, valid and test. Entities with equal scores share their mean rank.
+  // in train, valid and test. Entities with equal scores share their mean rank. An evaluation is
+  // divided into parts that workers compute separately. Each part adds metric_sums() statistics to
+  // `sums`, and metrics() gets their totals.
   uint32_t evaluation_parts() const override;
   size_t metric_sums() const override;
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
@@ -136,7 +151,7 @@ class KgeTask : public Task {
   std::vector<float> uses_of_rows(TableId table, float initial = 0) const;
   // How many steps all workers together have taken when this worker ends a batch of its block.
   uint64_t steps_until(const Work& work, uint32_t batch) const;
-  uint32_t parts_of(const TripleSpans& spans) const;  // the units of work that evaluate them
+  uint32_t parts_of(const TripleSpans& spans) const;  // how many evaluation parts they need
 
   KgeData data_;
   KgeOptions options_;

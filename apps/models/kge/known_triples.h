@@ -1,11 +1,13 @@
 // The (head, relation, tail) triples that a knowledge graph embedding was trained and evaluated
 // with, as they are saved with its model.
 //
-// `hemiola predict --new`, which proposes only new triples, and filtered ranking must leave known
-// triples out. The model's saved settings name the files that the triples came from, but a saved
-// model must not make its reader open files outside its folder. So the model carries the triples
-// itself, in known.txt: a line "HEAD RELATION TAIL" of row numbers for each triple of data.train,
-// then an empty line, then those of data.valid and data.test.
+// Two features must leave these known triples out: the command `hemiola predict --new`, which
+// proposes only new triples, and filtered ranking, the evaluation that ranks a true answer only
+// against answers that are not known to be true. The model's saved settings name the files that the
+// triples came from, but a saved model must not make its reader open files outside its folder. So
+// that folder holds the triples too, in known.txt. This file has a line "HEAD RELATION TAIL" of row
+// numbers in the embedding tables for each triple of the training file (the setting data.train),
+// then an empty line, then the triples of the validation and test files (data.valid and data.test).
 #pragma once
 
 #include <functional>
@@ -18,18 +20,21 @@
 
 namespace hemiola {
 
+// Passes the text of known.txt to `write`, piece by piece.
 void write_known_triples(const KgeData& data, const std::function<void(std::string_view)>& write);
 
 struct KnownTriples {
-  Triples training;    // of data.train, including the part that was held out of it
+  Triples training;    // of data.train, including the part that was held out for testing
   Triples evaluation;  // of data.valid and data.test
-  // Earlier versions saved no triples. For their models the data files are looked for in the run's
-  // folder, and these are the paths of the files that are not there.
+  // Earlier versions of Hemiola saved no triples. For their models the data files are looked for in
+  // the output folder of the training run. These members give the path of a training file, and of a
+  // validation or test file, that is not there; otherwise they are empty.
   std::string missing_training, missing_evaluation;
 };
 
-// Reads the triples, with entities and relations given as the model's row numbers. Throws Error if
-// known.txt does not fit the model.
+// Reads the triples, with entities and relations given as the model's row numbers. `data` names the
+// data files, and `graph` is the embedding that was loaded from `model`. Throws Error if known.txt
+// does not fit the model.
 KnownTriples known_triples(const ModelReader& model, const DataOptions& data,
                            const SavedGraph& graph);
 

@@ -1,7 +1,9 @@
-// Trains knowledge graph embeddings in the mode KgeSharing::own, in which each question, such as
-// (head, relation, ?), has its own negatives (randomly drawn wrong answers). It updates the rows in
-// place after each triple, like stochastic gradient descent with batches of one. A batch only
-// determines which rows are fetched together.
+// Trains knowledge graph embeddings (KGE) on (head, relation, tail) triples. A triple gives two
+// *questions*, (head, relation, ?) and (?, relation, tail). This class implements the mode
+// KgeSharing::own, in which each question has its own negatives (randomly drawn wrong answers)
+// instead of sharing them with the whole batch. It updates the rows (the embeddings of entities and
+// relations) in place after each triple, like stochastic gradient descent with batches of one. A
+// batch only determines which rows are fetched together from `params`, the store of all parameters.
 #pragma once
 
 #include "models/kge/batch.h"
@@ -11,11 +13,12 @@ namespace hemiola {
 class KgeOwn : public KgeTrainer {
  public:
   KgeOwn(const KgeShape& shape, const KgeOptions& options, const KgeKernels& kernels);
+  // Returns the sum of the losses of the batch.
   double train(const KgeBatch& batch, Parameters& params) override;
 
  private:
-  // Pointers to the embedding rows of one triple. A triple gives two questions, and the *side* of a
-  // question is the entity that it asks for: the tail (index 0) or the head (index 1).
+  // Pointers to the embedding rows of one triple. The *side* of a question is the entity that it
+  // asks for: the tail (index 0) or the head (index 1).
   struct Places {
     float* entity[2] = {};              // of head and tail
     float* relation[2] = {};            // by side
@@ -25,24 +28,27 @@ class KgeOwn : public KgeTrainer {
   // Fetches the batch's rows into entity_rows_ and relation_rows_.
   void find_rows(const KgeBatch& batch, Parameters& params);
   Places places(size_t triple) const;
+  // Prefetches the rows of the entities and negatives of a triple into the CPU cache.
   void prefetch(size_t triple) const;
   // These return the loss of a triple and of one of its questions. `seed` is for dropout, and
   // `latches` are the locks that guard the rows.
   double train_one(const KgeBatch& batch, size_t triple, Parameters& params);
   double train_side(KgeSide side, const Places& at, unsigned seed, Latches& latches);
-  // Updates the rows of the current question's negatives, and adds their share to dq_.
+  // Updates the rows of the current question's negatives, and adds their contribution to the
+  // gradient of the question's vector (dq_).
   void step_negatives(float* const* rows, Latches& latches);
   void update(float* row, float* gradient, const KgeUpdate& step, Latches& latches);
 
   // The number of triples in the current batch.
   size_t triples_ = 0;
-  // The learning rate and the penalties for each kind of row.
+  // The learning rate and the weights of the regularisation penalties for each kind of row.
   KgeUpdate entity_step_, negative_step_, relation_step_;
   std::vector<Key> entity_keys_, relation_keys_;
   std::vector<float*> entity_rows_, relation_rows_;
   // For the current question: the negatives' scores, the loss's derivatives with respect to them,
-  // the question's vector, its gradient, the gradient of one negative, and the relation in the
-  // expanded form that the kernels use (KgeShape::spread).
+  // the question's vector (which combines the given entity and the relation, and against which
+  // answers are scored), its gradient, and the gradient of one negative. spread_ is only for the
+  // model RotatE, and holds the relation with its angles expanded to complex numbers.
   std::vector<float> scores_, weights_, q_, dq_, d_row_, spread_;
   // The gradients of the rows in Places.
   std::vector<float> d_entity_[2], d_relation_[2];

@@ -1,4 +1,4 @@
-// Link prediction with a saved knowledge-graph model.
+// Link prediction with a saved knowledge-graph embedding (KGE) model.
 #pragma once
 
 #include <memory>
@@ -9,9 +9,10 @@
 
 namespace hemiola {
 
-// Makes a predictor that finds the entities which best complete a triple. The values of a query are
-// {head, relation} to find tails, or {relation, tail} to find heads. `question` says which of the
-// two is asked. `options` and `data` are the settings with which the model was trained.
+// Makes a predictor that finds the entities which best complete a (head, relation, tail) triple. A
+// query to the predictor is {head, relation} to find tails, or {relation, tail} to find heads.
+// `question` holds the user's options for the prediction, which say which of these two forms the
+// queries have. `options` and `data` are the settings with which the model was trained.
 std::unique_ptr<Predictor> link_predictor(const KgeOptions& options, const DataOptions& data,
                                           const PredictOptions& question, const ModelReader& model);
 

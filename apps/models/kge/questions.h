@@ -1,6 +1,8 @@
-// In knowledge-graph embeddings (kge.h), a *question* is a query such as (head, relation, ?). This
-// computes its vector from the rows (embeddings) of its entity and its relation, and propagates its
-// gradient back to these two rows.
+// In knowledge-graph embeddings (kge.h), a *question* is a query such as (head, relation, ?).
+// KgeQuestions computes the question's vector, which is later compared with the embeddings of
+// candidate answers, from the rows (embeddings) of its entity and its relation. It also propagates
+// the vector's gradient back to these two rows. The formula depends on the *scorer*, such as
+// TransE, RotatE or RESCAL.
 #pragma once
 
 #include "models/kge/kernels.h"
@@ -15,13 +17,14 @@ class KgeQuestions {
   KgeQuestions(const KgeShape& shape, const KgeKernels& kernels)
       : shape_(shape), kernels_(kernels) {}
 
-  // Computes the question vector q. `from` is the head if the question asks for the tail, and the
-  // tail otherwise.
+  // Computes the question vector q. `side` says whether the question asks for the tail or for the
+  // head. `from` is the row of the entity that is given, which is the other of the two.
   void ask(KgeSide side, const float* from, const float* relation, float* q) const;
-  // Adds to the gradients of `from` and of the spread relation.
+  // Given dq, the gradient of q, adds to the gradients of `from` and of the spread relation.
   void backward(KgeSide side, const float* from, const float* relation, const float* dq,
                 float* d_from, float* d_relation) const;
 
+  // Whether the spread form differs from the stored row.
   bool spreads() const { return shape_.scorer == KgeScorer::rotate; }
   void spread(const float* row, float* relation) const;
   // Converts the gradient of a spread relation into that of its stored row; d_row may be
@@ -29,8 +32,8 @@ class KgeQuestions {
   void gather(const float* relation, const float* d_relation, float* d_row) const;
 
  private:
-  // Whether the relation is applied from head to tail. With `reciprocal`, that is also so for
-  // questions about heads, because each relation has a separate row for its inverse.
+  // Whether the relation is applied from head to tail. With the option KgeShape::reciprocal, that
+  // is also so for questions about heads, because each relation has a separate row for its inverse.
   bool forward(KgeSide side) const { return side == KgeSide::tail || shape_.reciprocal; }
   void rescal_backward(bool forward, const float* from, const float* relation, const float* dq,
                        float* d_from, float* d_relation) const;

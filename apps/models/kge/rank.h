@@ -1,6 +1,8 @@
-// Filtered ranking, the standard evaluation of link prediction: the true answer to a question, such
-// as (head, relation, ?), is ranked among all entities, except for the other answers that are known
-// to be true.
+// Filtered ranking, the standard evaluation of link prediction with knowledge graph embeddings
+// (KGE): the true answer to a question, such as (head, relation, ?), is ranked among all entities,
+// except for the other answers that are known to be true. Each (head, relation, tail) triple gives
+// two questions, one for its tail and one for its head, and KgeSide says which is meant. A *row* is
+// the embedding of an entity or a relation.
 #pragma once
 
 #include <cstdint>
@@ -20,24 +22,25 @@ namespace hemiola {
 class KgeFilter {
  public:
   KgeFilter() = default;
-  // The questions are those of `asked`; the answers come from the training, validation and test
-  // sets of `data`.
+  // The questions are those of the triples in `asked`; the answers come from the training,
+  // validation and test sets of `data`.
   KgeFilter(const KgeData& data, std::span<const TripleSpans> asked);
 
-  // In ascending order, each once.
+  // The entities that are known to answer this question of `triple`, in ascending order, each once.
   std::span<const uint32_t> answers(KgeSide side, const KgeTriple& triple) const;
 
  private:
-  // Encodes a question as one number. `from` is the entity that it gives.
+  // Encodes a question as one number. `from` is the entity that the question names.
   uint64_t key(KgeSide side, uint32_t relation, uint32_t from) const;
 
   uint64_t entities_ = 0, relations_ = 0;
   std::vector<uint64_t> questions_;  // sorted
-  std::vector<size_t> first_;        // where a question's answers begin
+  std::vector<size_t> first_;        // where a question's answers begin in answers_
   std::vector<uint32_t> answers_;
 };
 
-// Computes mrr, hits1, hits3 and hits10 from ranks, using kSums running sums that start at zero.
+// Computes the metrics mrr (mean reciprocal rank) and hits1, hits3 and hits10 (the fraction of
+// ranks that are at most 1, 3 and 10), using kSums running sums that start at zero.
 struct KgeQuality {
   static constexpr size_t kSums = 5;
 
@@ -46,14 +49,17 @@ struct KgeQuality {
   static std::vector<Metric> metrics(std::span<const double> sums, const std::string& before = "");
 };
 
-// An answer's rank is 1 + the number of better entities + half the number of equal ones, without
-// other known answers. One kernel scores all entities, so equal rows have exactly equal scores.
+// An answer's rank is 1 + the number of entities with a higher score + half the number of those
+// with the same score, not counting other known answers. The same compute kernel scores all
+// entities, so equal rows have exactly equal scores.
 class KgeRanking {
  public:
+  // `shape` describes the scoring function and the layout of the rows, and `kernels` has the
+  // vectorised routines for this processor.
   KgeRanking(const KgeShape& shape, const KgeKernels& kernels, const KgeFilter& filter)
       : shape_(shape), kernels_(kernels), questions_(shape, kernels), filter_(filter) {}
 
-  // Returns the ranks of all tails, then those of all heads.
+  // Returns the ranks of all tails, then those of all heads. `params` gives access to the rows.
   std::vector<double> ranks(std::span<const KgeTriple> triples, Parameters& params);
   // The score of the true tail of a triple, given by its index in the last call of ranks().
   float score(size_t triple) const { return counts_[triple].score; }
@@ -61,16 +67,18 @@ class KgeRanking {
  private:
   // What is known of a question's rank so far.
   struct Count {
-    float score = 0;  // of the true answer
-    uint32_t answer = 0;
+    float score = 0;                  // of the true answer
+    uint32_t answer = 0;              // the entity that is the true answer
     std::span<const uint32_t> known;  // known answers among the entities that are not scored yet
-    int64_t above = 0, equal = 0;
+    int64_t above = 0, equal = 0;     // entities with a higher score, and with the same score
   };
 
-  // Computes the vectors of both questions of each triple into q_.
+  // Computes into q_ the vectors of both questions of each triple. A question's vector combines its
+  // entity and its relation, and is compared with an entity's row to score that entity.
   void ask(std::span<const KgeTriple> triples, Parameters& params);
   void score_answers();  // sets Count::score of each question
-  // Scores questions first .. first + n - 1 against the entities of the last pack(), into scores_.
+  // Scores questions first .. first + n - 1 against the `columns` entities of the last pack(), into
+  // scores_.
   void score(size_t first, size_t n, size_t columns);
   // Copies the rows of n entities into columns_, in the layout that the kernels read.
   void pack(float* const* rows, size_t n);
@@ -85,6 +93,7 @@ class KgeRanking {
   std::vector<Count> counts_;      // by question
   std::vector<float*> answers_;    // by question: the row of the true answer
   std::vector<float> squares_;     // squared norms of the packed entities, for the L2 distance
+  // Arrays of the questions' vectors, of the packed entities and of their scores.
   Arena<float> q_, columns_, scores_;
 };
 

@@ -10,15 +10,17 @@
 
 namespace hemiola {
 
-// Keys get slots 0, 1, 2 ... in the order in which they are first seen.
+// The rows of one table that a batch needs. KGE stands for knowledge graph embedding. Each key gets
+// a *slot*, its index among the distinct keys: 0, 1, 2 ... in the order in which they are first
+// seen.
 class KgeRows {
  public:
   explicit KgeRows(TableId table) : table_(table) {}
 
   void clear();
-  // A new key gets the next slot.
+  // Returns the key's slot. A new key gets the next one.
   uint32_t slot(Key key);
-  // Also counts how often the key is in a triple of the batch.
+  // Like slot(), but also counts one occurrence of the key in a triple of the batch; see uses().
   uint32_t use(Key key) {
     const uint32_t at = slot(key);
     ++uses_[at];
@@ -29,16 +31,18 @@ class KgeRows {
   std::span<const Key> keys() const { return keys_; }
   uint32_t uses(size_t slot) const { return uses_[slot]; }
 
-  // Fetches the rows; pointers are valid until the worker ends its training step.
+  // Fetches the rows of all keys through `params`, the worker's interface to the model's tables.
+  // `access` says whether they will be changed or only read. The pointers to the rows are valid
+  // until the worker ends its training step.
   void fetch(Parameters& params, Access access);
   float* operator[](size_t slot) const { return rows_[slot]; }
-  float* const* at() const { return rows_.data(); }
+  float* const* at() const { return rows_.data(); }  // the pointers to all rows, by slot
 
  private:
   // An entry of the hash table from key to slot, which uses open addressing. It is in use if its
   // `round` equals round_, so clear() empties the table by incrementing round_.
   struct Place {
-    uint32_t key = 0;  // the tables of this model are dense, so their keys have 32 bits
+    uint32_t key = 0;  // this model's keys are 0 to n - 1, so 32 bits are enough
     uint32_t slot = 0;
     uint64_t round = 0;
   };
@@ -46,7 +50,7 @@ class KgeRows {
   void grow();
 
   TableId table_;
-  uint64_t round_ = 1;
+  uint64_t round_ = 1;  // grows with each clear()
   std::vector<Place> places_ = std::vector<Place>(1024);
   std::vector<Key> keys_;
   std::vector<uint32_t> uses_;

@@ -1,4 +1,5 @@
-// A saved knowledge-graph embedding.
+// A knowledge-graph embedding (KGE) model, loaded from its saved files. It has two matrices, whose
+// rows are the embedding vectors of the entities and of the relations.
 #pragma once
 
 #include "data/graphs/triples.h"
@@ -16,8 +17,9 @@ struct SavedGraph {
   // `options` are the settings with which the model was trained.
   SavedGraph(const KgeOptions& options, const ModelReader& model);
 
-  // Returns the triples of `file.train` with this model's row numbers. A name that the model does
-  // not have becomes Dictionary::kNone.
+  // Returns the (head, relation, tail) triples of `file.train`, with the file's ids replaced by the
+  // numbers of this model's rows of the same names. An entity or relation that the model does not
+  // have becomes Dictionary::kNone.
   Triples in_rows(const TripleData& file) const;
 };
 

@@ -1,4 +1,4 @@
-// Scores the triples of a file with a saved knowledge-graph embedding model.
+// Scores the (head, relation, tail) triples of a file with a saved knowledge-graph embedding model.
 #pragma once
 
 #include "data/options.h"
@@ -9,8 +9,10 @@
 namespace hemiola {
 
 // Each output line has the triple's score, and the ranks of its tail and its head among all
-// entities. The ranks are filtered: they ignore other answers that are known to be true, from the
-// file itself or from the triples that were saved with the model.
+// entities. The ranks are filtered: they ignore other entities that are known to give a true
+// triple, from the file itself or from the triples that were saved with the model. `options` and
+// `data` are the settings with which the model was trained. `wanted` names the input file and
+// receives the output lines. The result has the quality metrics for the whole file.
 ScoredFile link_scores(const KgeOptions& options, const DataOptions& data, const ModelReader& model,
                        const ScoreRequest& wanted);
 

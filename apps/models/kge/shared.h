@@ -1,6 +1,8 @@
-// Trains knowledge graph embeddings in the mode KgeSharing::shared, in which all questions of a
-// batch, such as (head, relation, ?), have the same negatives (randomly drawn wrong answers).
-// Scores and gradients are then matrix products, and each row is updated once in a batch.
+// Trains knowledge graph embeddings (KGE) with shared negatives (KgeSharing::shared). Each training
+// triple (head, relation, tail) gives two *questions*, (head, relation, ?) and (?, relation, tail).
+// All questions of a batch have the same *negatives*, which are randomly drawn entities that serve
+// as wrong answers. Scores and gradients are then matrix products, and each *row* (the embedding of
+// an entity or a relation) is updated once in a batch.
 #pragma once
 
 #include "hemiola/core/memory/arena.h"
@@ -11,16 +13,17 @@ namespace hemiola {
 class KgeShared : public KgeTrainer {
  public:
   using KgeTrainer::KgeTrainer;
+  // Takes one optimiser step on `params`, and returns the sum of the batch's losses.
   double train(const KgeBatch& batch, Parameters& params) override;
 
  private:
-  // The *slots* of a triple, which are the indices of its rows in entities_ and relations_. A
-  // triple gives two questions, and the *side* of a question is the entity that it asks for: the
-  // tail (index 0) or the head (index 1).
+  // The *slots* of a triple, which are the indices of its rows in entities_ and relations_. The
+  // *side* of a question is the entity that it asks for: the tail (index 0) or the head (index 1).
   struct Slots {
     uint32_t head = 0, tail = 0;
-    uint32_t relation[2] = {};  // by side
+    uint32_t relation[2] = {};  // by side; they differ if the model has rows for inverse relations
 
+    // The entity that the question gives, and the one that it asks for.
     uint32_t from(KgeSide side) const { return side == KgeSide::tail ? head : tail; }
     uint32_t answer(KgeSide side) const { return side == KgeSide::tail ? tail : head; }
   };
@@ -33,6 +36,7 @@ class KgeShared : public KgeTrainer {
     unsigned seed;
   };
 
+  // Calls `use` with both questions of each of `count` triples, beginning with triple `first`.
   template <class Use>
   void for_questions(const KgeBatch& batch, size_t first, size_t count, Use use);
   // Assigns slots to the rows of the batch.
@@ -41,8 +45,9 @@ class KgeShared : public KgeTrainer {
   // Copies the negatives' embeddings to columns_ and rows_.
   void pack_negatives();
   double train_chunk(const KgeBatch& batch, size_t first, size_t count);
-  // Computes the question's vector in q_.
+  // Combines the question's given entity and relation into its vector, and stores that in q_.
   void ask(const Question& question);
+  // Scores all negatives for the chunk's questions, whose number is `questions`.
   void score(size_t questions);
   // Returns the question's loss, and replaces its scores by the loss's derivatives.
   double loss_gradients(const Question& question);
@@ -55,7 +60,9 @@ class KgeShared : public KgeTrainer {
   // If scores are l2 distances, adds the term of the negatives' gradients that is not a matrix
   // product.
   void finish_negatives();
+  // Applies the gradients. `latches` are the locks that protect rows from other threads.
   void update_entities(const KgeBatch& batch, Latches& latches);
+  // Whether a score is a dot product or an l2 distance, both of which matrix products can compute.
   bool uses_products() const {
     return shape_.match == KgeMatch::dot || shape_.match == KgeMatch::l2;
   }
@@ -65,14 +72,15 @@ class KgeShared : public KgeTrainer {
   size_t ld_ = 0, ld_scores_ = 0, ld_relation_ = 0;
   KgeRows entities_{kKgeEntities}, relations_{kKgeRelations};
   std::vector<Slots> slots_;
-  // By question: the scores of the right answer and of the entity that the question starts from,
-  // which serves as one more negative. A *weight* is the loss's derivative with respect to a score.
+  // By question: the scores of the right answer and of the entity that the question gives (the
+  // *start*), which serves as one more negative. A *weight* is the loss's derivative with respect
+  // to a score.
   std::vector<float> positive_scores_, positive_weights_, start_scores_, start_weights_;
   // For each question of a chunk: its vector, that vector's gradient, and the negatives' scores,
   // which are later replaced by their weights. packed_q_ is q_ in the layout for the matrix
   // product.
   Arena<float> q_, dq_, scores_, packed_q_;
-  // The negatives, as columns and as rows.
+  // The negatives' embeddings, as the columns of one matrix and as the rows of another.
   Arena<float> columns_, rows_;
   Arena<float> d_entities_, d_relations_;  // gradients, by slot
   // If scores are l2 distances: the original scores, the negatives' squared lengths, and the sums

@@ -1,7 +1,13 @@
-// The kernels of knowledge graphs that score many questions, such as (head, relation, ?), against
-// many entities at once. kernels.h describes them and their arguments: `q` holds the questions'
-// vectors, `e` those of the entities (the *answers*), and each `ld` is the distance between two
-// rows in floats. kWidth is the number of floats in a SIMD register.
+// The SIMD kernels for knowledge-graph embeddings that score a whole batch of *questions*, such as
+// (head, relation, ?), against many entities (the *answers*) at once. A score is the dot product of
+// their vectors, or minus their distance. `q` holds the vectors of m questions and `e` those of n
+// answers, each of k floats, and each `ld` is the distance between two rows in floats. kernels.h
+// has the details.
+//
+// A *packed* matrix is stored as vertical strips (*panels*) of kPanel columns, each of which is
+// contiguous in memory. kWidth is the number of floats in a SIMD register, and Floats<W> is a
+// vector of W floats. On such vectors, root() is the square root, magnitude() the absolute value,
+// and all() puts one number into every lane.
 #pragma once
 
 #include "hemiola/kernels/simd_product.h"
@@ -10,10 +16,11 @@
 namespace hemiola {
 namespace {
 
-constexpr size_t kPanel = 2 * kWidth;  // columns in a panel (a vertical strip) of a packed matrix
+constexpr size_t kPanel = 2 * kWidth;                   // columns in a panel
 constexpr size_t kDistanceRows = kWidth == 16 ? 6 : 3;  // questions that are scored together
 using Matrix = Packed<2, kPanel>;
 
+// Packs n rows of k floats, whose addresses `rows` gives, as the columns of a k x n matrix.
 void pack_columns(const RowPlaces& rows, size_t n, size_t k, float* packed) {
   Matrix::pack_columns(rows, n, k, 0, k, packed);
 }
@@ -21,11 +28,13 @@ void pack_columns(const RowPlaces& rows, size_t n, size_t k, float* packed) {
 // The left operand of a matrix product. Its element (i, k) is at[i * row_step + k * k_step].
 struct Strided {
   static constexpr size_t kDepth = 1024;  // rows of a panel that stay in the cache of a core
-  static constexpr size_t rows(size_t) { return kWidth == 16 ? 12 : 6; }  // fills the registers
+  // How many rows of the result are computed at once; chosen so that their sums fill the registers.
+  static constexpr size_t rows(size_t) { return kWidth == 16 ? 12 : 6; }
 
   const float* at;
   size_t row_step, k_step;
 
+  // Returns a cursor whose [r] is element (i + r, k), and whose next() advances to column k + 1.
   template <size_t R>
   HEMIOLA_INLINE Strided from(size_t i, size_t k) const {
     return {at + i * row_step + k * k_step, row_step, k_step};
@@ -34,14 +43,17 @@ struct Strided {
   HEMIOLA_INLINE void next() { at += k_step; }
 };
 
+// c = a b, or c += a b with `add`, where a is m x k and b is the k x n matrix in `packed`. It
+// writes whole panels of c.
 void multiply(const float* a, size_t row_step, size_t k_step, size_t m, size_t k,
               const float* packed, size_t n, float* c, size_t ld, bool add) {
   const size_t whole = (n + kPanel - 1) / kPanel * kPanel;
   Matrix::multiply(Strided{a, row_step, k_step}, m, k, packed, whole, 1, c, ld, add);
 }
 
-// Minus the sums over k of |q - e|, for R questions and a panel of answers. With kModuli the values
-// are complex: a vector has all real parts, followed by all imaginary parts.
+// Computes the scores of R questions, from question `first` on, for a panel of answers. A score is
+// minus the sum of |q - e| over all components. With kModuli the components are complex and |.| is
+// their modulus; a vector then has all real parts, followed by all imaginary parts.
 template <bool kModuli>
 struct DistanceTile {
   const float* q;
@@ -77,6 +89,8 @@ struct DistanceTile {
   }
 };
 
+// Scores m questions against n packed answers by distance. `match` selects the L1 distance or the
+// sum of complex moduli.
 void distances(KgeMatch match, const float* q, size_t ld_q, size_t m, size_t k, const float* packed,
                size_t n, float* scores, size_t ld) {
   for (size_t j = 0; j < n; j += kPanel, packed += k * kPanel) {
@@ -165,6 +179,7 @@ HEMIOLA_INLINE void gradients_of(const float* q, size_t ld_q, size_t m, size_t k
   }
 }
 
+// The backward pass of distances(), with the answers as rows of `e` instead of packed.
 void distance_gradients(KgeMatch match, const float* q, size_t ld_q, size_t m, size_t k,
                         const float* e, size_t ld_e, size_t n, const float* w, size_t ld_w,
                         float* dq, float* de) {

@@ -1,10 +1,15 @@
-// The SIMD implementations of the knowledge-graph kernels that work on single rows (embeddings).
-// kernels.h documents each function, and simd.cc includes this file.
+// The SIMD implementations of the kernels for knowledge-graph embeddings that work on single rows
+// (embedding vectors). kernels.h documents each function, and simd.cc includes this file.
 //
 // Each struct ...Part is the body of a loop. sweep() (kernels/vec_pack.h) runs the loop by calling
 // run<W>(i), which handles W floats from index i on. `q` is the vector of a query such as (head,
 // relation, ?), `e` that of a candidate entity, and `dq` and `de` are their gradients. A complex
 // row has its real parts first, and its imaginary parts from index `half` on.
+//
+// kWidth is the number of floats in a SIMD register, and Floats<W> is a vector of W floats. On such
+// vectors, root() is the square root, magnitude() the absolute value and larger() the maximum, and
+// all() puts one number into every lane. A Total accumulates a sum. HEMIOLA_LOAD(W, x, p) declares
+// x and loads it from p exactly once, because other threads may change the row meanwhile.
 #pragma once
 
 #include "models/kge/simd_matrix.h"
@@ -12,8 +17,10 @@
 namespace hemiola {
 namespace {
 
+// Compares q with e as M says: by their dot product, their L1 or L2 distance, or the sum of the
+// moduli of their complex differences (`moduli`).
 template <KgeMatch M>
-struct MatchPart {  // compares q with e: a dot product or a distance, as M says
+struct MatchPart {
   const float* q;
   const float* e;
   size_t half;
@@ -48,6 +55,8 @@ HEMIOLA_INLINE void match_all(const float* q, const RowPlaces& rows, size_t n, s
   }
 }
 
+// Scores n entities, whose rows of k floats `rows` points to, against one query. A score is the dot
+// product, or minus the distance.
 void match_rows(KgeMatch match, const float* q, const RowPlaces& rows, size_t n, size_t k,
                 float* scores) {
   switch (match) {
@@ -100,6 +109,8 @@ struct GradientPart {
   }
 };
 
+// For one query and one entity with this score, adds w times the gradients of the score to dq and
+// de.
 void match_gradient(KgeMatch match, const float* q, const float* e, size_t k, float score, float w,
                     float* dq, float* de) {
   const auto go = [&]<KgeMatch M>(size_t n, float by) {
@@ -130,6 +141,8 @@ struct FromDotsPart {
   }
 };
 
+// Turns the dot products in `scores` into minus the L2 distances, given the squared lengths of the
+// query (`q_square`) and of the entities (`squares`).
 void from_dots(float* scores, size_t n, float q_square, const float* squares) {
   FromDotsPart part{scores, q_square, squares};
   sweep<kWidth>(n, 0, part);
@@ -148,6 +161,7 @@ struct ByDistancePart {
   }
 };
 
+// Divides each w[j] by its L2 distance, which is -scores[j], and returns the sum of the results.
 float by_distance(float* w, const float* scores, size_t n) {
   ByDistancePart part{w, scores, {}};
   sweep<kWidth>(n, 0, part);
@@ -178,6 +192,8 @@ struct ComplexPart {
   }
 };
 
+// out = a * b for each of n complex numbers, or out += a * b with `add`. With `conjugate` it uses
+// the complex conjugate of b.
 void complex_product(float* out, const float* a, const float* b, size_t n, bool conjugate,
                      bool add) {
   ComplexPart part{out, a, b, n, conjugate, add};
@@ -218,17 +234,18 @@ struct CosSinPart {
   }
 };
 
+// Writes the cosines of n angles to `out`, followed by their sines.
 void cos_sin(float* out, const float* phases, size_t n) {
   CosSinPart part{out, phases, n};
   sweep<kWidth>(n, 0, part);
 }
 
-// Adds the gradients of the penalties to g.
+// Adds the gradients of the regularisation penalties to g, the gradient of the row.
 struct PenaltyPart {
   const float* row;
   float* g;
-  size_t half;  // the offset of the imaginary parts; 0 if the values are real
-  float l2, n3;
+  size_t half;   // the offset of the imaginary parts; 0 if the values are real
+  float l2, n3;  // the weights of the sum of squares, and of the sum of cubed magnitudes (N3)
 
   template <size_t W>
   HEMIOLA_INLINE void run(size_t i) {
@@ -285,6 +302,9 @@ struct AdagradPart {
   }
 };
 
+// Adds the gradients of the penalties to g, and applies a step of SGD or AdaGrad to the row.
+// AdaGrad's sums of squared gradients follow the row's values: one for each value, or with `by_row`
+// a single one for the whole row.
 void update(float* row, float* g, const KgeUpdate& step) {
   const size_t n = step.values;
   if (step.l2 != 0 || step.n3 != 0) {
@@ -306,6 +326,8 @@ void update(float* row, float* g, const KgeUpdate& step) {
   sweep<kWidth>(n, 0, part);
 }
 
+// `above` and `equal` count in each lane of a full register, and the ..._rest members count the
+// remaining scores.
 struct CountPart {
   const float* scores;
   float than;
@@ -330,6 +352,7 @@ struct CountPart {
   }
 };
 
+// Counts the scores that are above `than`, and those that are equal to it.
 void count(const float* scores, size_t n, float than, size_t* above, size_t* equal) {
   CountPart part{scores, than};
   sweep<kWidth>(n, 0, part);

@@ -1,6 +1,7 @@
-// Groups the features of a Lasso regression into blocks. A worker updates one block in a step. Two
-// workers that update correlated features at the same time would both correct the same error and
-// overshoot, so such features share a block. This follows STRADS (Lee et al., NIPS 2014).
+// Groups the features of a Lasso regression into blocks. In each step, a worker updates the weights
+// of one block's features. Two workers that update correlated features at the same time would both
+// correct the same error and overshoot, so such features share a block. This follows STRADS (Lee et
+// al., NIPS 2014).
 #pragma once
 
 #include <vector>
@@ -10,10 +11,12 @@
 
 namespace hemiola {
 
-// Puts each feature into one block of about `size` features. Among the 2,048 features that are most
-// correlated with the label, those whose mutual correlation exceeds 0.5 share a block, however
-// large it gets. Correlations are estimated with a random sketch, which may miss a pair whose
-// correlation is below 0.7. The result is the same on all nodes.
+// Puts each feature into one block of about `size` features, and returns the blocks as lists of
+// feature numbers. `columns` holds the training data, stored feature by feature. Among the 2,048
+// features that are most correlated with the label, those whose mutual correlation exceeds 0.5
+// share a block, however large it gets. Correlations are estimated with a count sketch (a short
+// random projection) of each feature, which may miss a pair whose correlation is below 0.7. The
+// result is the same on all nodes.
 std::vector<std::vector<Key>> feature_blocks(const FeatureColumns& columns, uint32_t size);
 
 }  // namespace hemiola

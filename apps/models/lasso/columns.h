@@ -1,4 +1,5 @@
-// The training set in column-major form, since coordinate descent reads one feature at a time.
+// The training set of a Lasso regression in column-major form, because its solver, coordinate
+// descent, reads one feature at a time.
 #pragma once
 
 #include <cstdint>
@@ -10,7 +11,8 @@ namespace hemiola {
 
 // A column is a range of `value`, with a range of `example` that says to which examples the values
 // belong. If at least half of the examples have the feature, its column is dense instead: it has a
-// value for every example, and nothing in `example`.
+// value for every example, and nothing in `example`. A BigArray is a vector that may be stored in a
+// memory-mapped file.
 struct FeatureColumns {
   uint32_t examples = 0;
   // By feature: where its column starts in `value` and in `example`. A last entry marks the end.
@@ -20,8 +22,9 @@ struct FeatureColumns {
   BigArray<double> mean, variance;  // by feature; the variance of a constant is exactly 0
   BigArray<double> with_label;      // by feature: its covariance with the label
 
-  // Transposes `rows`. `run` runs tasks, possibly in parallel. REQUIRES: this object is empty.
-  // Throws Error for 2^32 examples or more.
+  // Fills the columns by transposing `rows`. `run` executes the parts of this work, possibly in
+  // parallel; the default executes them one after the other. REQUIRES: this object is empty. Throws
+  // Error for 2^32 examples or more.
   void fill(const SparseExamples& rows, const Runner& run = in_order);
 
   uint32_t features() const { return static_cast<uint32_t>(mean.size()); }
@@ -39,7 +42,8 @@ struct FeatureColumns {
     }
   }
 
-  // dot() and add() subtract this from the values, so that a column far from 0 loses no precision.
+  // dot() and add() subtract centre() from the values, so that a column far from 0 loses no
+  // precision. centred_mean() is the mean of the column after that.
   double centre(uint32_t feature) const { return length(feature) == examples ? mean[feature] : 0; }
   double centred_mean(uint32_t feature) const { return mean[feature] - centre(feature); }
 
@@ -49,7 +53,7 @@ struct FeatureColumns {
   double dot(uint32_t feature, std::span<const double> with) const;
   void add(uint32_t feature, double times, std::span<double> to) const;
 
-  template <class Fields>  // lists the fields for the cache on disk (data/cache/data_cache.h)
+  template <class Fields>  // lists the fields for saving and loading (data/cache/data_cache.h)
   void fields(Fields& f) {
     f("examples", examples), f("first_value", first_value), f("first_example", first_example);
     f("value", value), f("example", example);

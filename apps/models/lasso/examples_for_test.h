@@ -8,8 +8,9 @@
 
 namespace hemiola::test {
 
-// For each example, `shape` gets features drawn independently from the standard normal
-// distribution. It may change them, and returns the label.
+// Generates `examples` examples with `features` features each. The callback `shape` is the formula:
+// for each example, it gets features drawn independently from the standard normal distribution. It
+// may change them, and returns the label.
 inline SparseExamples shaped_examples(
     uint32_t examples, uint32_t features,
     const std::function<double(std::vector<float>&, Random&)>& shape) {
@@ -28,6 +29,7 @@ inline SparseExamples shaped_examples(
   return set;
 }
 
+// Converts examples that are stored row by row into column-major form, one column per feature.
 inline FeatureColumns columns_of(const SparseExamples& rows) {
   FeatureColumns columns;
   columns.fill(rows);

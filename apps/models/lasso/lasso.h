@@ -1,11 +1,13 @@
 // The Lasso by coordinate descent along a path of penalties (Friedman, Hastie and Tibshirani 2010).
-// Minimises mean (score - label)^2 / 2 + l1 |w| + l2 / 2 |w|^2, without penalties for the bias.
+// Minimises mean (score - label)^2 / 2 + l1 |w| + l2 / 2 |w|^2, without penalties for the bias. The
+// *score* is the model's prediction for an example.
 //
-// There is one table, "weights", with a row for each feature and then one for the bias. Each worker
-// derives the residuals from the weights that it sees, so neither a failure nor a stale read can
-// make the two disagree. A block (the unit of work that a worker is assigned) is a set of features,
-// and is processed in one step. Wherever the Task interface (models/task.h) counts examples, this
-// model counts features.
+// There is one table (matrix of parameters), "weights", with a row for each feature and then one
+// for the bias. Each worker derives the residuals from the weights that it sees, so neither a
+// failure nor a stale read can make the two disagree. A block (the unit of work that a worker is
+// assigned) is a set of features, and is processed in one step. Wherever Task, the interface
+// between a model and the generic training loop (models/task.h), counts examples, this model counts
+// features.
 #pragma once
 
 #include "data/tabular/examples.h"
@@ -18,20 +20,21 @@ struct LassoOptions {
   double l1 = 0;  // 0: a hundredth of the smallest penalty that makes all weights 0
   double l2 = 0;
   double rate =
-      // The share of the exact coordinate step that is taken. 0 means all of it, or less when the
-      // objective rises.
+      // The fraction of the way to its optimum that a weight moves in one update. 0 chooses it
+      // automatically: the whole way, or less when the objective rises.
       0;
-  uint32_t batch = 0;  // features in a block; 0: depends on `workers`
-  uint32_t workers = 1;
-  uint32_t epochs = 0;  // of the run; 0: as many as it takes
+  uint32_t batch = 0;    // features in a block; 0: depends on `workers`
+  uint32_t workers = 1;  // of the whole job
+  uint32_t epochs = 0;   // how long training lasts; 0: until it has converged
 };
 
 class LassoTask : public Task {
  public:
-  // `data` must outlive the task; `columns` are those of its training set.
+  // `data` must outlive the task; `columns` is its training set in column-major form.
   LassoTask(const NamedExamples& data, FeatureColumns columns, const LassoOptions& options);
 
   std::vector<TableSpec> tables() const override;
+  // Names each range of rows, so that a checkpoint's rows can be matched if the data have grown.
   std::vector<std::vector<RowKind>> row_kinds() const override {
     return {{{"feature", columns_.features()}, {"bias", 1}}};
   }
@@ -39,12 +42,15 @@ class LassoTask : public Task {
   void known(const std::function<void(std::string_view)>& write) const override {
     write(data_.form);
   }
+  // plan() lists the blocks. train() processes the block that `work` names, and accesses the table
+  // through `params`.
   BlockPlan plan(uint32_t workers) const override;
   LossSum train(const Work& work, Parameters& params) const override;
 
   // The metrics are rmse, nonzeros, objective and to_gain. The last is the relative decrease of the
   // objective if one weight took its best value, summed over all weights. It is 0 only at the
-  // solution.
+  // solution. An evaluation is divided into parts, which workers compute separately. Each part adds
+  // to metric_sums() numbers (`sums`), and metrics() gets their totals.
   uint32_t evaluation_parts() const override;
   size_t metric_sums() const override;
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
@@ -53,7 +59,8 @@ class LassoTask : public Task {
   double l1() const { return options_.l1; }
   // The smallest penalty for which all weights are 0.
   double l1_for_none() const { return l1_for_none_; }
-  // The penalty in an epoch. It falls from l1_for_none() to l1() within the first half of the run.
+  // The penalty in an epoch. It falls from l1_for_none() to l1() within the first half of the
+  // epochs.
   double l1_in(uint32_t epoch) const;
 
  private:
@@ -64,7 +71,8 @@ class LassoTask : public Task {
     double gain = 0;
   };
 
-  // Returns the worker's residuals, updated to the current weights in the table.
+  // Returns the worker's residuals, updated to the current weights in the table. If `epoch` is a
+  // new one, they are recomputed from scratch, so that rounding errors do not accumulate.
   Fit& fit_of(Parameters& params, std::optional<uint32_t> epoch) const;
   // The best new value for a weight that is now `from`. It assumes that all workers together move
   // the scores `caution` times as far as this one does.
@@ -80,8 +88,8 @@ class LassoTask : public Task {
   const FeatureColumns columns_;
   LassoOptions options_;
   double l1_for_none_ = 0;
-  std::vector<std::vector<Key>> blocks_;
-  std::vector<Key> keys_;  // of all rows
+  std::vector<std::vector<Key>> blocks_;  // the keys (row numbers) of each block's features
+  std::vector<Key> keys_;                 // the keys of all rows
 };
 
 }  // namespace hemiola

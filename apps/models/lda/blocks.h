@@ -1,7 +1,8 @@
 // Divides a corpus into blocks, the units of work that workers are assigned, for the topic model
 // LDA. A block is a range of documents with its tokens (occurrences of words) sorted by word, so
-// that only one training step of the block needs a given word's row of topic counts. Blocks start
-// at different words, so workers seldom use the same rows at the same time.
+// that only one training step of the block needs a given word's row of topic counts. All blocks go
+// through the words in the same cyclic order, but they start at different words, so workers seldom
+// use the same rows at the same time.
 #pragma once
 
 #include <span>
@@ -13,15 +14,17 @@
 namespace hemiola {
 
 struct LdaBlock {
-  // The first token of each of its documents in the corpus, then the end.
+  // For each of the block's documents, the position in the corpus of its first token. One more
+  // entry marks the end of the last document, and `first` and `steps` end with such an entry too.
   std::span<const uint64_t> begin;
-  std::vector<LdaToken> tokens;
+  std::vector<LdaToken> tokens;  // the document and position of each token, sorted by word
   // The distinct words, in the order of `tokens`.
   std::vector<uint32_t> words;
-  std::vector<uint32_t> first = {0};  // where each word begins in `tokens`, then the end
+  std::vector<uint32_t> first = {0};  // where each word begins in `tokens`
   std::vector<uint32_t> earlier;      // for each word, the number of its tokens in earlier blocks
-  std::vector<uint32_t> steps = {0};  // where each step begins in `words`, then the end
+  std::vector<uint32_t> steps = {0};  // where each step begins in `words`
 
+  // The tokens of the word words[i].
   std::span<const LdaToken> tokens_of(size_t i) const {
     return {tokens.data() + first[i], tokens.data() + first[i + 1]};
   }
@@ -30,8 +33,9 @@ struct LdaBlock {
   }
 };
 
-// A step has about `batch` tokens, and the tokens of one word in a block are never split between
-// steps. `documents` must outlive the blocks.
+// Makes the blocks for a job of `workers` workers. `layout` describes the model's tables, and gives
+// the order of the words. A step has about `batch` tokens, and the tokens of one word in a block
+// are never split between steps. `documents` must outlive the blocks.
 std::vector<LdaBlock> cut_documents(const Documents& documents, const LdaLayout& layout,
                                     uint32_t workers, uint32_t batch);
 

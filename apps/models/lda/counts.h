@@ -1,8 +1,10 @@
-// One worker's access to the parameter tables of the topic model LDA, which layout.h describes.
+// One worker's access to the parameter tables of the topic model LDA (latent Dirichlet allocation).
+// A table is a matrix whose rows all workers share, and a Key is the number of a row. The tables
+// hold the topic of each token (an occurrence of a word), the number of tokens in each topic for
+// each word and in total, and the Dirichlet priors (layout.h).
 //
-// Between two barriers, only one worker changes the topic of a given token (an occurrence of a
-// word). So however stale a row is, it counts this worker's own tokens correctly, and no count in
-// it is negative.
+// Between two barriers, only one worker changes the topic of a given token. So however stale a row
+// is, it counts this worker's own tokens correctly, and no count in it is negative.
 #pragma once
 
 #include <span>
@@ -18,7 +20,8 @@ class LdaCounts {
  public:
   LdaCounts(const LdaLayout& layout, Parameters& params) : layout_(layout), params_(params) {}
 
-  // These work on rows of any table. REQUIRES: the caller holds no latch (the lock of a row).
+  // These look up, read, add to and overwrite rows of any table. REQUIRES: the caller holds no
+  // latch (the lock of a row).
   std::vector<float*> rows(TableId table, std::span<const Key> keys, Access access);
   void copy(TableId table, const float* row, std::span<float> into);
   void add(TableId table, float* row, std::span<const float> change);
@@ -27,11 +30,12 @@ class LdaCounts {
 
   // The topics of tokens begin .. end - 1.
   std::vector<uint16_t> topics(uint64_t begin, uint64_t end);
+  // Changes the topics of the tokens from `begin` on. `from` has their old topics, `to` the new.
   void change_topics(uint64_t begin, std::span<const uint16_t> from, std::span<const uint16_t> to);
 
   // The number of tokens in each topic.
   std::vector<double> totals();
-  // Adds `change` to the totals. They are spread over several rows, because a float counts exactly
+  // Adds `change` to the totals. They are the sum of several rows, because a float counts exactly
   // only up to 2^24. The row is chosen by `begin`, the first token of the documents being
   // processed.
   void add_totals(uint64_t begin, std::span<const float> change);
@@ -42,7 +46,7 @@ class LdaCounts {
   void add_evidence(std::span<const float> sums);
   void set_priors(const LdaPriors& priors);  // also clears the evidence
 
-  // Hints that these words and the totals will be used `step` steps from now.
+  // Hints that the rows of these words and of the totals will be used `step` steps from now.
   void prefetch(std::span<const uint32_t> words, uint32_t step);
   // The row of each word, which is in the table "rare" for a rare word (see below), and otherwise
   // in "words". The pointers are valid until the next step.
@@ -52,8 +56,8 @@ class LdaCounts {
   // topics. The results are valid until the next call.
   std::span<const float> counts(uint32_t word, const float* row);
   std::span<const uint16_t> list(uint32_t word, const float* row);
-  // Changes the topics of a rare word's tokens from token `first` on. `from` is empty if they had
-  // no topics.
+  // Changes the topics of a rare word's tokens, starting at position `first` of its list. `from`
+  // has their old topics and `to` the new ones. `from` is empty if they had no topics yet.
   void change_list(uint32_t word, float* row, uint32_t first, std::span<const uint16_t> from,
                    std::span<const uint16_t> to);
 

@@ -1,13 +1,14 @@
-// The parameter tables of the topic model LDA (latent Dirichlet allocation). The primary state is
-// the topic of each token (an occurrence of a word), and all counts can be recomputed from it. No
-// table's shape depends on the number of workers.
+// The parameter tables of the topic model LDA (latent Dirichlet allocation). A table is a matrix of
+// floats whose rows workers read and add to. The primary state is the topic of each token (an
+// occurrence of a word), and all counts can be recomputed from it. No table's shape depends on the
+// number of workers.
 //
 //   words   A row for each word, with the number of its tokens in each topic. The rows of rare
-//           words are filled only when the model is saved.
+//           words (see `rare`) are filled only when the model is saved.
 //   priors  One row: the Dirichlet priors (an alpha for each topic, and one beta), then the
 //           statistics of this epoch from which they are updated (priors.h).
-//   totals  The number of tokens in each topic. It is the sum of all rows of this table, because
-//           a float counts exactly only up to 2^24.
+//   totals  The number of tokens in each topic. These counts are spread over several rows, which
+//           must be added up, because a float counts exactly only up to 2^24.
 //   rare    For each word with at most as many tokens as there are topics: the list of its
 //           tokens' topics, which is shorter than a row of counts.
 //   tokens  The topic of each token, in the order of the documents.
@@ -31,11 +32,13 @@ class TopicDigits {
 
   // The number of digits in one float.
   uint32_t in_float() const { return in_float_; }
+  // The number of floats that hold so many digits.
   uint64_t floats(uint64_t digits) const { return (digits + in_float_ - 1) / in_float_; }
-  // Reads digits from the first one on. A corrupt float may give any topic, or a number that is too
-  // large to be one.
+  // Unpacks the first topics.size() digits of the floats at `from` into `topics`. A corrupt float
+  // may give any topic, or a number that is too large to be one.
   void read(const float* from, std::span<uint16_t> topics) const;
-  // Adds to the digits from `first` on; with sign = -1 subtracts.
+  // Adds the digits for `topics` to the floats at `to`, beginning at digit number `first`. With
+  // sign = -1 it subtracts them.
   void add(float* to, uint32_t first, std::span<const uint16_t> topics, float sign) const;
 
  private:
@@ -46,15 +49,16 @@ class LdaLayout {
  public:
   static constexpr TableId kWords{0}, kPriors{1}, kTotals{2}, kRare{3}, kTokens{4};
   static constexpr uint32_t kMaxTopics = 32'768;
-  static constexpr uint32_t kMaxPerWord = 1 << 24;  // tokens
+  static constexpr uint32_t kMaxPerWord = 1 << 24;  // the most tokens that one word may have
   static constexpr uint32_t kTokenRow = 1024;       // floats in a row of `tokens`
-  // The corpus is divided into ranges of this many tokens, each with one row of `totals`. A block
-  // of documents (blocks.h) is counted in the row of the range in which it begins.
+  // The corpus is divided into ranges of this many tokens, each with one row of `totals`. A block,
+  // the group of documents that a worker processes in one go (blocks.h), is counted in the row of
+  // the range in which it begins.
   static constexpr uint64_t kTotalled = 1 << 22;
 
   struct Word {
-    uint32_t tokens = 0;
-    Key row;              // in `words` or `rare`
+    uint32_t tokens = 0;  // how often the word occurs
+    Key row;              // its row number in `rare` if it is rare, and otherwise in `words`
     uint32_t column = 0;  // where its list begins within a row of `rare`
   };
 
@@ -64,6 +68,7 @@ class LdaLayout {
   std::vector<TableSpec> tables() const;
   uint32_t topics() const { return topics_; }
   uint64_t tokens() const { return tokens_; }
+  // The number of rows of the table `totals`.
   uint32_t total_rows() const { return static_cast<uint32_t>(tokens_ / kTotalled + 1); }
   const TopicDigits& digits() const { return digits_; }
 

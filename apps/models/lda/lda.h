@@ -1,11 +1,13 @@
 // Latent Dirichlet allocation (Blei, Ng and Jordan, JMLR 2003) by collapsed Gibbs sampling on
 // tables (matrices of counts) that all workers share. An example is a *token*, which is one
-// occurrence of a word. layout.h describes the tables, and sampler.h the sampling.
+// occurrence of a word. Sampling assigns a topic to each token. layout.h describes the tables, and
+// sampler.h the sampling.
 //
-// A failure may leave any part of the updates of a block (a range of documents that one worker
-// samples) in the tables, so that the counts no longer match the tokens' topics. But any mixture of
-// old and new topics is a valid state. So whenever training starts or restarts, a hook (work that
-// runs while nobody trains) recomputes all counts from the topics of the tokens.
+// A *block* is a range of documents that one worker samples in one go. If its node fails, only some
+// of the block's updates may have reached the tables, so that the counts no longer match the
+// tokens' topics. But any mixture of old and new topics is a valid state. So whenever training
+// starts or restarts, a *hook* (maintenance that all workers do while nobody trains) recomputes all
+// counts from the topics of the tokens.
 #pragma once
 
 #include "data/text/documents.h"
@@ -18,37 +20,47 @@ namespace hemiola {
 struct LdaOptions {
   uint32_t topics = 100;
   float alpha = 0, beta = 0;  // the Dirichlet priors; 0: learnt from the data
-  // `batch` is the number of tokens in a step. Rows are prefetched `lookahead` steps ahead.
+  // `batch` is the number of tokens in a step. The rows of the tables are prefetched `lookahead`
+  // steps ahead.
   uint32_t batch = 131'072;
   uint32_t lookahead = 2;
-  uint32_t workers = 1;
+  uint32_t workers = 1;  // the number of workers for which the documents are cut into blocks
   uint64_t seed = 1;
 };
 
+// The model with its data, in the form that the generic training loop runs (models/task.h).
 class LdaTask final : public Task {
  public:
   // Priors are learnt only after this many epochs, because topics that are still random would
   // suggest too large values.
   static constexpr uint32_t kBurnIn = 10;
 
-  // `data` must outlive it.
+  // `data` must outlive this object.
   LdaTask(const DocumentSet& data, const LdaOptions& options);
 
   std::vector<TableSpec> tables() const override { return layout_.tables(); }
+  // For each table, what its rows stand for. Only the table with a row per word has an entry.
   std::vector<std::vector<RowKind>> row_kinds() const override;
+  // The list of blocks.
   BlockPlan plan(uint32_t) const override;
-  // The loss is -log of a token's likelihood given all others, estimated from some of them.
+  // Samples new topics for the block that `work` names; `params` gives access to the tables. The
+  // loss of a token is -log of its likelihood given all other tokens. The sum of these losses is
+  // estimated from a subset of the tokens.
   LossSum train(const Work& work, Parameters& params) const override;
+  // The loss of a model that finds all words equally likely.
   double baseline_loss() const override;
 
   // Hooks run at the start of training, between epochs (to learn the priors), and before the model
-  // is saved. All workers finish one round of a hook before the next begins.
+  // is saved. A hook consists of hook_rounds() phases (*rounds*). In each, every worker calls
+  // run_hook(), and all finish it before the next begins.
   uint32_t hook_rounds(Hook::When when) const override;
   void run_hook(const Hook& hook, Parameters& params) const override;
 
-  // The metrics are perplexity and log_loss (shares.h), and `miscounted`: the number of tokens by
-  // which the words' topic counts disagree with the corpus and with the total count of each topic.
-  // Workers evaluate the parts separately, and metrics() gets the total of their `sums`.
+  // The metrics are `perplexity` and `log_loss` (shares.h), on held-out documents if there are any,
+  // and `miscounted`, which is the number of tokens by which the words' topic counts disagree with
+  // the corpus and with the total count of each topic. An evaluation is divided into parts that
+  // workers compute separately. Each part adds metric_sums() statistics to `sums`, and metrics()
+  // gets their totals.
   uint32_t evaluation_parts() const override { return kParts; }
   size_t metric_sums() const override { return 3; }
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
@@ -62,6 +74,7 @@ class LdaTask final : public Task {
   void repair_priors(LdaCounts& counts) const;
   void repair_topics(const Hook& hook, LdaCounts& counts) const;
   void clear_counts(const Hook& hook, LdaCounts& counts) const;
+  // Adds the topics of the block's tokens to the counts.
   void count_block(const LdaBlock& block, LdaCounts& counts) const;
   void learn_priors(LdaCounts& counts) const;
   // In training, a rare word has a list of its tokens' topics instead of a row of counts. This
@@ -71,7 +84,7 @@ class LdaTask final : public Task {
 
   const DocumentSet& data_;
   const LdaOptions options_;
-  const LdaLayout layout_;
+  const LdaLayout layout_;  // the shapes of the tables
   const std::vector<LdaBlock> blocks_;
 };
 

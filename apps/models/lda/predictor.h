@@ -6,10 +6,13 @@
 namespace hemiola {
 
 // Makes a predictor whose query is a topic's number, for which it returns the topic's likeliest
-// words. For the query "all" it returns each topic with its words, the largest topic first.
+// words. For the query "all" it returns each topic with its words, beginning with the topic to
+// which the most words of the training text are assigned.
 std::unique_ptr<Predictor> topic_predictor(const ModelReader& model);
 
-// Writes the topic proportions of each document in the file `wanted.path`, and returns a summary.
+// Writes the topic proportions of each document in the file `wanted.path` to the callback
+// `wanted.write`, one line per document. Returns how well the model predicts the words of these
+// documents, and how many documents that evaluation covers.
 ScoredFile score_documents(const ModelReader& model, const ScoreRequest& wanted);
 
 }  // namespace hemiola

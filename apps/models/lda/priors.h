@@ -1,7 +1,7 @@
-// The Dirichlet priors of LDA, and how they are learnt: one step of the fixed-point iteration of
-// Minka, "Estimating a Dirichlet distribution" (2000), after each epoch. Each topic has an alpha,
-// and all words one beta, as Wallach et al. advise in "Rethinking LDA: Why Priors Matter" (NIPS
-// 2009).
+// The Dirichlet priors of the topic model LDA (latent Dirichlet allocation), and how they are
+// learnt: one step of the fixed-point iteration of Minka, "Estimating a Dirichlet distribution"
+// (2000), after each epoch. Each topic has an alpha, and all words one beta, as Wallach et al.
+// advise in "Rethinking LDA: Why Priors Matter" (NIPS 2009).
 #pragma once
 
 #include <cstdint>
@@ -11,7 +11,7 @@
 namespace hemiola {
 
 struct LdaPriors {
-  static constexpr float kMin = 1e-6F, kMax = 1e3F;
+  static constexpr float kMin = 1e-6F, kMax = 1e3F;  // learnt priors are clamped to this range
 
   std::vector<float> alpha;  // by topic
   float beta = 0;
@@ -23,7 +23,8 @@ struct LdaPriors {
 double reciprocals(double x, double n);
 
 // The statistics from which the priors are updated, summed over documents and tokens. Only their
-// ratios matter, so it does no harm if a block of documents is missing or counted twice.
+// ratios matter, so it does no harm if a block (the documents that a worker processes as one unit
+// of work) is missing or counted twice.
 class LdaEvidence {
  public:
   // The number of floats that sums() returns.
@@ -51,12 +52,14 @@ class LdaEvidence {
   double documents_ = 0, words_ = 0, tokens_ = 0;
   std::vector<float> seen_;       // the current document's tokens by topic; zeros between documents
   std::vector<float> per_token_;  // by count n: reciprocals(beta, n) / n
-  // Reciprocals(beta, n) for the last n in per_token_; used for larger n too, as it hardly grows.
+  // The value of reciprocals(beta, n) for the last n in per_token_. It is used for larger n too,
+  // because it hardly grows.
   float most_ = 0;
 };
 
-// Returns the updated priors, or the same ones if there is no evidence. `totals` has the number of
-// tokens in each topic.
+// Returns the updated priors, or the same ones if `evidence`, the total of LdaEvidence::sums() over
+// the blocks, covers less than half of all tokens. `totals` has the number of tokens in each topic,
+// and `words` is the size of the vocabulary.
 LdaPriors better_priors(LdaPriors priors, std::span<const float> evidence,
                         std::span<const double> totals, uint32_t words);
 

@@ -1,16 +1,16 @@
 // Collapsed Gibbs sampling (Griffiths and Steyvers, "Finding scientific topics", PNAS 2004) for the
 // topic model LDA, on some documents, word by word. A token is one occurrence of a word. Let
 // document[k], word[k] and total[k] count the other tokens with topic k in its document, of its
-// word, and in the corpus, and let `words` be the size of the vocabulary. Topic k then has the
-// unnormalised probability
+// word, and in the corpus, and let `words` be the size of the vocabulary. alpha and beta are the
+// Dirichlet priors. Topic k then has the unnormalised probability
 //
 //   (document[k] + alpha[k]) * (word[k] + beta) / (total[k] + words * beta).
 //
-// Two samplers draw from exactly that. `dense` sums up all topics. `sparse` splits (word[k] + beta)
-// into its two terms, and sums up the first only over the topics that the word has, as do Yao et
-// al., "Efficient Methods for Topic Model Inference on Streaming Document Collections" (KDD 2009).
-// It draws from the term with beta by rejection sampling, and proposes as if every topic had the
-// smallest total[k].
+// Two samplers draw from exactly this distribution. `dense` sums up all topics. `sparse` splits
+// (word[k] + beta) into its two terms, and sums up the first only over the topics that the word
+// has, as do Yao et al., "Efficient Methods for Topic Model Inference on Streaming Document
+// Collections" (KDD 2009). It draws from the term with beta by rejection sampling, and proposes as
+// if every topic had the smallest total[k].
 #pragma once
 
 #include <cstdint>
@@ -23,7 +23,8 @@
 
 namespace hemiola {
 
-// A token's document and position, both counted from the start of the sampler's documents.
+// A token's document, and its position (`place`) among the tokens of all documents. Both are
+// counted from the first of the documents that the sampler was given.
 struct LdaToken {
   uint32_t document = 0;
   uint32_t place = 0;
@@ -37,11 +38,13 @@ class LdaSampler {
 
   // `begin` has the position in the corpus of each document's first token, and then the end of the
   // last document. `topics` has the topics of these documents' tokens, which sample() changes. Both
-  // must outlive the sampler.
+  // must outlive the sampler. `kernels` are the vectorised routines for this CPU.
   LdaSampler(std::span<const uint64_t> begin, std::span<uint16_t> topics, const LdaPriors& priors,
              uint32_t words, uint64_t seed, const LdaKernels& kernels);
 
-  // Counts are those of the whole corpus. Set the totals first, and then a word.
+  // set_totals() sets total[k], and set_word() sets word[k] for the word whose tokens are sampled
+  // next, either from counts or from the topics of all its tokens. Both count over the whole
+  // corpus. Set the totals first, and then a word.
   void set_totals(std::span<const double> totals);
   void set_word(std::span<const float> counts);
   void set_word(std::span<const uint16_t> topics_of_its_tokens);
@@ -71,6 +74,8 @@ class LdaSampler {
   // Adds `by` to the topic's counts for the document, the word and the corpus.
   void count(float* document, uint32_t topic, float by);
   void weigh_all();  // sets weight_[k] = (word_[k] + beta) * per_token_[k] for all k
+  // These draw a token's new topic. draw_dense() returns `old`, the previous topic, if the draw
+  // yields none.
   uint32_t draw_dense(const float* document, uint32_t old);
   uint32_t draw_sparse(LdaToken token);
   uint32_t propose(LdaToken token);  // draws k in proportion to document[k] + alpha[k]
@@ -81,7 +86,7 @@ class LdaSampler {
   const LdaKernels& kernels_;
   const std::span<const uint64_t> begin_;
   const std::span<uint16_t> topics_;
-  const size_t count_, stride_;  // the number of topics, and that number padded
+  const size_t count_, stride_;  // the number of topics, and the padded length of a row
   const float beta_, all_beta_;  // all_beta_ is words * beta
   Random random_;
   std::vector<float> documents_;  // for each document, a row with the count of each topic

@@ -16,13 +16,14 @@ namespace hemiola {
 
 class ExampleBlocks {
  public:
-  // Makes `wanted` blocks, but at least one, and no more than there are runs.
+  // Divides `examples` examples into runs of `run_length`. Makes `wanted` blocks, but at least one,
+  // and no more than there are runs.
   ExampleBlocks(size_t examples, size_t run_length, size_t wanted);
 
   uint32_t count() const { return count_; }
   // Describes the blocks to the scheduler, which assigns them to workers.
   BlockPlan plan() const;
-  // The runs of a block, in the order of the data.
+  // The runs of a block, in the order of the data. Each is a range [begin, end) of example numbers.
   std::vector<SparseExamples::Rows> runs_of(uint32_t block) const;
   // The numbers of the examples in `runs`, in that order.
   std::vector<uint32_t> examples_in(const std::vector<SparseExamples::Rows>& runs) const;

@@ -1,6 +1,7 @@
-// Fetches the weight rows for a batch of sparse examples, for parameter tables that are not
-// entirely on this node. Each distinct key is fetched once, and each entry (a non-zero feature of
-// an example) is mapped to the index of its key. A key is the number of a row, here of a feature.
+// Fetches the weight rows of a linear model for a batch of sparse examples, when the table (matrix)
+// of parameters is not entirely on this node. Each feature has one row, whose number is called its
+// *key*. Each distinct key is fetched once, and each entry (a non-zero feature of an example) is
+// mapped to the index of its key in the list of distinct keys.
 #pragma once
 
 #include <cstdint>
@@ -12,34 +13,38 @@
 
 namespace hemiola {
 
-// Example r has entries offset[r] .. offset[r + 1] - 1, in ascending order of index.
+// The examples in compressed sparse row (CSR) form. Example r has the entries
+// offset[r] .. offset[r + 1] - 1, in ascending order of `index`, which is the number of the
+// feature.
 struct SparseSpans {
   std::span<const uint64_t> offset;
   std::span<const uint32_t> index;
   std::span<const float> value;  // empty: all values are 1
   std::span<const float> label;
-  // Set if the examples are mapped from a cache file. Their pages must then be loaded and verified
-  // through it before they are read.
+  // Set if the examples are in a memory-mapped file, which caches the parsed data set. Their pages
+  // must then be loaded and verified through this object before they are read.
   const SparseExamples* on_disk = nullptr;
 
-  size_t rows() const { return label.size(); }
+  size_t rows() const { return label.size(); }  // the number of examples
 };
 
 class LinearFetch {
  public:
+  // `bias` is the key of the row that holds the bias.
   LinearFetch(TableId table, Key bias) : table_(table), bias_(bias) {}
 
   // Collects the keys of these examples. Costs a look-up in a small hash table for each entry.
   void find(const SparseSpans& data, std::span<const uint32_t> examples);
   std::span<const Key> keys() const { return keys_; }
 
-  // Fetches the rows of the keys that find() has collected. The results of at() and places() stay
-  // valid until the next step, even if find() is called for the next batch meanwhile.
+  // Fetches the rows of the keys that find() has collected, for reading or for writing as `access`
+  // says. The results of at() and places() stay valid until the worker ends its training step, even
+  // if find() is called for the next batch meanwhile.
   void fetch(Parameters& params, Access access);
 
   // For each entry of example i of the batch: the index of its row in at().
   const uint32_t* places(size_t i) const { return places_.data() + starts_[i]; }
-  float* const* at() const { return rows_.data(); }
+  float* const* at() const { return rows_.data(); }  // the addresses of the fetched rows
   float* bias() const { return rows_.back(); }
 
  private:

@@ -10,14 +10,15 @@ namespace hemiola {
 // and, with AdaGrad, the sum of its squared gradients.
 struct LinearStep {
   bool adagrad = false;
-  float rate = 0;
-  float l1 = 0;
-  float l2 = 0;
+  float rate = 0;  // the learning rate
+  float l1 = 0;    // the strength of the L1 penalty
+  float l2 = 0;    // the strength of the L2 penalty
 };
 
-// One sparse example with n entries. `index` has their distinct row numbers, and `value` their
-// values, or is null if all are 1. `penalty` has a factor on the L1 and L2 penalties of each entry,
-// and may be null if l1 and l2 are 0. The bias has no penalty.
+// One sparse example with n entries, one for each feature that it has. `index` holds the row
+// numbers of these features, which are distinct. `value` holds their values, or is null if all are
+// 1. `penalty` holds, for each entry, a factor by which its L1 and L2 penalties are multiplied. It
+// may be null if l1 and l2 are 0. The bias has no penalty.
 struct LinearExample {
   const unsigned* index = nullptr;
   const float* value = nullptr;
@@ -29,10 +30,11 @@ struct LinearExample {
 // Scratch arrays with the entries of one example, then the bias, then padding. Each has n + 1
 // floats, rounded up to a multiple of kLinearPadding.
 struct LinearEntries {
-  float* x = nullptr;  // the example's values
-  float* penalty = nullptr;
-  float* weight = nullptr;   // as it was read
-  float* squares = nullptr;  // AdaGrad's sum, as it was read
+  float* x = nullptr;        // the example's values
+  float* penalty = nullptr;  // as in LinearExample
+  float* weight = nullptr;   // as take() has read it from the row
+  float* squares = nullptr;  // AdaGrad's sum of squared gradients, as take() has read it
+  // change() computes these two, and put() writes them to the rows.
   float* new_weight = nullptr;
   float* new_squares = nullptr;
 };
@@ -45,7 +47,7 @@ struct LinearKernels {
 
   // Prefetches the rows into the CPU cache. `rows` gives the address of each row.
   void (*fetch)(const unsigned* index, size_t n, const RowPlaces& rows) = nullptr;
-  // Reads the example's rows into `entries` and returns bias + sum of value * weight.
+  // Reads the example's rows into `entries` and returns the score: bias + sum of value * weight.
   float (*take)(const LinearExample& example, const RowPlaces& rows, const LinearStep& step,
                 const LinearEntries& entries) = nullptr;
   // Computes new weights from `slope`, the derivative of the loss with respect to the score.

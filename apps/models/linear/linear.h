@@ -1,9 +1,10 @@
 // Linear models with one output on sparse examples: binary logistic regression and least squares,
 // trained by stochastic gradient descent. options.h has an overview of all losses.
 //
-// The objective is mean loss + l1 |w| + l2 / 2 |w|^2, without penalties for the bias. To keep
-// updates sparse, an example applies the penalties only to its own features, scaled by (all
-// examples / examples with that feature). Over an epoch each weight thus receives its full penalty.
+// The objective is mean loss + l1 |w| + l2 / 2 |w|^2, without penalties for the bias. The weights
+// are the rows of a *table* (a matrix of parameters), one row for each feature. To keep updates
+// sparse, an example applies the penalties only to its own features, scaled by (all examples /
+// examples with that feature). Over an epoch each weight thus receives its full penalty.
 #pragma once
 
 #include <map>
@@ -19,11 +20,12 @@
 
 namespace hemiola {
 
+// The training and test examples, and what the saved model must know about them.
 struct LinearData {
   SparseSpans train;  // must outlive the task, like `test`
   SparseSpans test;
-  uint32_t features = 0;
-  std::map<std::string, double> facts;  // named numbers that are saved with the model
+  uint32_t features = 0;                // the number of features
+  std::map<std::string, double> facts;  // numbers saved with the model, such as the mean label
   std::string form;                     // the format of the training data, saved with the model
   float unit = 1;                       // the typical size of a label, which scales AdaGrad's steps
 };
@@ -31,7 +33,7 @@ struct LinearData {
 // Statistics of the data, which take a pass over them and are therefore cached.
 struct LinearCounts {
   BigArray<uint32_t> uses;  // by feature: training examples that have it
-  uint64_t longest = 0;     // entries in the longest example
+  uint64_t longest = 0;     // the largest number of features in one example
 
   template <class Fields>  // lists the fields that the disk cache stores (data_cache.h)
   void fields(Fields& f) {
@@ -42,6 +44,7 @@ struct LinearCounts {
 // Fills `counts`. Throws Error if the data do not fit the settings.
 void count(const LinearData& data, const LinearOptions& options, LinearCounts& counts);
 
+// The model together with its training data, in the form that the generic training loop runs.
 class LinearTask : public WeightsTask {
  public:
   // REQUIRES: the loss is logistic or squared. Throws Error for impossible settings, and if there
@@ -52,7 +55,8 @@ class LinearTask : public WeightsTask {
 
   std::vector<TableSpec> tables() const override;
   std::map<std::string, double> facts() const override { return data_.facts; }
-  // How nodes combine their updates under the scheme `merge`, a variant of local SGD.
+  // How nodes combine their updates under the synchronisation scheme `merge`, a variant of local
+  // SGD that combines (merges) frequently used rows more often than others.
   MergePlan merge_plan() const override;
   // Writes the text that predictions need in order to read their input like the training data.
   void known(const std::function<void(std::string_view)>& write) const override {
@@ -62,14 +66,18 @@ class LinearTask : public WeightsTask {
   BlockPlan plan(uint32_t workers) const override;
   // Data on disk are loaded a block ahead, so a worker must know its next block.
   bool looks_ahead() const override { return data_.train.on_disk != nullptr; }
-  // Throws Error if the loss is no longer finite.
+  // Trains on the block that `work` names, accessing the table through `params`, and returns the
+  // block's summed loss. Throws Error if the loss is no longer finite.
   LossSum train(const Work& work, Parameters& params) const override;
 
-  // The loss of predicting the mean label, or the share of each class.
+  // The loss of a trivial model that always predicts the mean label, or the frequency of each
+  // class.
   double baseline_loss() const override;
 
-  // The metrics are those of LinearQuality, and with l1 also `nonzeros`, the number of weights that
-  // are not 0. Workers evaluate the parts separately, and metrics() gets the total of their `sums`.
+  // The metrics are log_loss, auc and accuracy for the logistic loss, and rmse for the squared loss
+  // (LinearQuality). With l1 there is also `nonzeros`, the number of weights that are not 0. An
+  // evaluation is divided into parts, which workers compute separately. Each part adds to
+  // metric_sums() numbers (`sums`), and metrics() gets their totals.
   uint32_t evaluation_parts() const override;
   size_t metric_sums() const override;
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
@@ -101,10 +109,9 @@ class LinearTask : public WeightsTask {
   LinearOptions options_;
   LinearData data_;
   ExampleBlocks blocks_;
-  const LinearKernels& kernels_;
-  size_t longest_;  // entries in the longest example
-  // By feature, the number of examples that have it. It is only filled under the synchronisation
-  // scheme `merge`, a variant of local SGD that merges frequently used rows more often.
+  const LinearKernels& kernels_;  // the inner loops
+  size_t longest_;                // the largest number of features in one example
+  // By feature, the number of examples that have it. It is only filled under the scheme `merge`.
   std::vector<uint32_t> uses_;
   std::vector<float> penalty_;  // by feature: examples / examples with it; empty: not needed
 };

@@ -1,6 +1,6 @@
 // The settings of the model `linear`, which predicts from a weighted sum of sparse features.
 //
-// The loss decides what is predicted, and which class trains the weights:
+// The loss decides what is predicted, and which C++ class trains the weights:
 //
 //   logistic  one of two classes   LinearTask (linear.h)
 //   squared   a number             LinearTask
@@ -8,8 +8,8 @@
 //
 // LinearTask has one weight for each feature and vectorises over the features of an example.
 // SoftmaxTask has one weight for each feature and class, and vectorises over the classes. Its
-// update rule also differs, because it standardises the features and follows scikit-learn's
-// objective. What the two share is in weights_task.h.
+// update rule also differs, because it standardises the features and minimises the same objective
+// as scikit-learn's logistic regression. What the two share is in weights_task.h.
 #pragma once
 
 #include <cstdint>
@@ -27,7 +27,8 @@ enum class LinearLoss : uint8_t {
   softmax    // the cross-entropy of the classes' scores; each distinct label is a class
 };
 
-// The only parameter table. It has a row for each feature, then one for the bias.
+// The model's only parameter table (matrix of weights). It has a row for each feature, then one for
+// the bias.
 constexpr TableId kLinearWeights{0};
 
 // The default batch size under the softmax loss.
@@ -41,18 +42,21 @@ struct LinearOptions {
   // The learning rate. 0 chooses usual_rate(), or for softmax a rate that depends on the number of
   // features in an example.
   float rate = 0;
-  RateSchedule schedule;
-  float l1 = 0;
-  float l2 = -1;  // negative: 3e-6 for the logistic loss, 0 for the squared one
-  float c = 1;    // the weight of the summed loss against the L2 penalty, as in scikit-learn
+  RateSchedule schedule;  // the warm-up and decay of the learning rate, and the number of epochs
+  float l1 = 0;           // the weight of the L1 penalty
+  // The weight of the L2 penalty. A negative value chooses 3e-6 for the logistic loss, and 0 for
+  // the squared one.
+  float l2 = -1;
+  float c = 1;  // the weight of the summed loss against the L2 penalty, as in scikit-learn
   // Examples in a step. 0 chooses kSoftmaxBatch for softmax, and otherwise 64 to 512, depending on
   // the data.
   uint32_t batch = 0;
-  // The size of a block, which is the unit of work that a worker is assigned.
+  // The number of examples in a *block*, the part of the data that a worker is assigned at once.
   uint32_t block_examples = 0;  // 0: depends on the number of examples
   Parallelism parallelism;      // how many workers there are, and how they synchronise
   uint64_t seed = 1;
 
+  // The default learning rate of `optimizer`.
   float usual_rate() const { return optimizer == Optimizer::adagrad ? 0.1f : 0.02f; }
 };
 

@@ -1,5 +1,6 @@
 // How one worker computes the scores (weights . features + bias) of sparse examples in a linear
-// model, and updates their weights.
+// model, and updates their weights, during a pass over the data. Each feature has a *row* of
+// parameters, which holds its weight and, with AdaGrad, the sum of its squared gradients.
 #pragma once
 
 #include <span>
@@ -13,17 +14,20 @@ namespace hemiola {
 
 class LinearPass {
  public:
-  // `longest` is the number of entries (non-zero features) in the longest example. `penalty` has a
-  // factor on the L1 and L2 penalties of each feature, or is empty.
+  // `kernels` are the inner loops for this CPU, `step` has the learning rate and the strengths of
+  // the penalties, and `data` has the examples. `longest` is the number of entries (non-zero
+  // features) in the longest example. `penalty` is empty, or has for each feature a factor by which
+  // its L1 and L2 penalties are multiplied.
   LinearPass(const LinearKernels& kernels, const LinearStep& step, const SparseSpans& data,
              std::span<const float> penalty, size_t longest);
 
   struct Rows {
-    RowPlaces places;  // the addresses of the weight rows; a feature has one row
-    float* bias = nullptr;
+    RowPlaces places;       // the addresses of the weight rows; a feature has one row
+    float* bias = nullptr;  // the row of the bias
   };
 
-  // For each entry of the example, `numbers` has the index of its weight row in `rows`.
+  // For each entry of the example, `numbers` has the index of its weight row in `rows`. prefetch()
+  // loads these rows into the CPU cache.
   void prefetch(uint32_t example, const uint32_t* numbers, const Rows& rows) const;
   float score(uint32_t example, const uint32_t* numbers, const Rows& rows);
   // Updates the weights for the example last scored; `slope` is the derivative of its loss with
@@ -45,9 +49,9 @@ class LinearPass {
   std::span<const float> penalty_;
   size_t ahead_;
   std::vector<float> buffer_;
-  LinearEntries at_;  // scratch arrays for one example, which point into buffer_
-  std::vector<float> example_penalty_;
-  LinearExample example_;  // the example last scored
+  LinearEntries at_;                    // scratch arrays for one example, which point into buffer_
+  std::vector<float> example_penalty_;  // the factors of `penalty_` for the entries of one example
+  LinearExample example_;               // the example last scored
 };
 
 }  // namespace hemiola

@@ -1,4 +1,5 @@
-// The logistic and the squared loss of one example, and the metrics over many examples.
+// The logistic and the squared loss of one example, and the metrics over many examples. A score is
+// the raw output of a linear model. Under the logistic loss a label is -1 or +1.
 #pragma once
 
 #include <algorithm>
@@ -11,10 +12,11 @@
 
 namespace hemiola {
 
-// The loss of one example is plain + log(factor), so that many examples share one logarithm.
+// The loss of one example is plain + log(factor). To sum the losses of many examples, a caller can
+// thus multiply their factors and compute only one logarithm.
 struct ExampleLoss {
   double plain = 0;
-  double factor = 1;  // 1 .. 2
+  double factor = 1;  // between 1 and 2
   float slope = 0;    // derivative of the loss with respect to the score
 
   double value() const { return plain + std::log(factor); }
@@ -37,9 +39,11 @@ class LinearQuality {
  public:
   explicit LinearQuality(LinearLoss loss) : loss_(loss) {}
 
-  size_t sums() const;  // the length of the array that add() sums into; it starts as zeros
+  // The length of the array `sums`, in which add() accumulates the statistics of the examples. The
+  // caller provides the array, filled with zeros.
+  size_t sums() const;
   void add(std::span<double> sums, float score, float label) const;
-  // Empty without examples.
+  // Computes the metrics from `sums`. The result is empty if no example was added.
   std::vector<Metric> metrics(std::span<const double> sums) const;
 
  private:

@@ -8,16 +8,19 @@
 
 namespace hemiola {
 
-// Scores a file in LIBSVM's format. For each example it writes the probability of the positive
-// class (logistic), the predicted number (squared), or the likeliest class and its probability
-// (softmax). Features that the training data did not have are ignored.
+// Scores a file in LIBSVM's format. `wanted` names the file and receives the output, and the result
+// holds statistics such as the quality of the predictions. Depending on `loss`, the output for each
+// example is the probability of the positive class (logistic), the predicted number (squared), or
+// the likeliest class and its probability (softmax). Features that the training data did not have
+// are ignored.
 ScoredFile sparse_scores(LinearLoss loss, LibsvmOptions options, const ModelReader& model,
                          const ScoreRequest& wanted);
 // The same for tabular data such as a CSV file, under the logistic or the squared loss.
 ScoredFile table_scores(LinearLoss loss, const ModelReader& model, const ScoreRequest& wanted);
 
-// The name under which the mean of a numeric column is saved with the model. The mean replaces
-// missing values. It is saved only for models that use such columns unscaled.
+// A saved model includes named numbers, called *facts*. This is the name of the fact that holds the
+// mean of a numeric column in the training data. The mean replaces missing values. It is saved only
+// for models that use the values of such columns as they are, without rescaling them.
 inline std::string mean_fact(size_t feature) { return "mean_" + std::to_string(feature); }
 
 }  // namespace hemiola

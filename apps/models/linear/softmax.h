@@ -1,16 +1,19 @@
 // The model `linear` with the softmax loss: logistic regression for two classes or many, on sparse
 // examples that may have weights. Like scikit-learn it minimises
 //
-//   c * (sum of weight * log loss) + |w|^2 / 2,
+//   c * (sum of example's weight * log loss) + |w|^2 / 2,
 //
-// without a penalty for the bias. It uses AdaGrad (Duchi, Hazan, Singer: Adaptive Subgradient
-// Methods, JMLR 2011) with a learning rate that falls linearly to 0.
+// where w are the model's weights and c is the inverse strength of the regularisation. There is no
+// penalty for the bias. It uses AdaGrad (Duchi, Hazan, Singer: Adaptive Subgradient Methods, JMLR
+// 2011) with a learning rate that falls linearly to 0.
 //
-// The row of a feature (weights_task.h) has a weight for each class. With two classes, only the
-// second has a weight.
+// The model is a table (matrix) with one row for each feature and one for the bias
+// (weights_task.h). A row has a weight for each class. With two classes, only the second class has
+// a weight.
 //
-// Features need no scaling by the user: steps are relative to each feature's typical size, and a
-// feature that all examples have is centred on its mean. Neither changes the minimum.
+// Features need no scaling by the user: updates are scaled by the typical magnitude of each
+// feature's values, and a feature that all examples have is centred on its mean. Neither changes
+// the minimum.
 #pragma once
 
 #include <span>
@@ -32,14 +35,15 @@ struct SoftmaxForm {
 
   static SoftmaxForm parse(const std::string& text, uint32_t features);
   std::string text() const;
+  // The number of weights in a row.
   size_t columns() const { return classes.size() == 2 ? 1 : classes.size(); }
-  size_t class_of(float label) const;  // classes.size() if the label is unknown
+  size_t class_of(float label) const;  // its index; classes.size() if the label is unknown
 };
 
 // Replaces the scores of the classes by their probabilities (the softmax function).
 void to_probabilities(std::span<float> scores);
 
-// Computes the metrics log_loss and accuracy.
+// Computes the metrics log_loss and accuracy from kSums running sums over the examples.
 struct SoftmaxQuality {
   static constexpr size_t kSums = 3;  // the first counts the examples
   // Adds one example, whose true class has the index `right`.
@@ -47,7 +51,8 @@ struct SoftmaxQuality {
   static std::vector<Metric> metrics(std::span<const double> sums);
 };
 
-// The training and evaluation code. models/task.h describes the overridden methods.
+// The model together with its data, in the form that the generic training loop runs. models/task.h
+// describes the overridden methods.
 class SoftmaxTask : public WeightsTask {
  public:
   // REQUIRES: the examples outlive the task, and options.schedule.epochs is set. Throws Error if
@@ -57,15 +62,19 @@ class SoftmaxTask : public WeightsTask {
       : SoftmaxTask(ExampleRows(data.train, data.weight), ExampleRows(data.test), options) {}
 
   std::vector<TableSpec> tables() const override;
-  // Writes the text that is saved with the model.
+  // Writes SoftmaxForm::text(), which is saved with the model.
   void known(const std::function<void(std::string_view)>& write) const override {
     write(form_.text());
   }
+  // How nodes combine their changes if each trains its own copy of the model.
   MergePlan merge_plan() const override;
+  // Divides the examples into blocks, the units of work that workers are assigned. train() trains
+  // on the block that `work` names, and accesses the rows through `params`.
   BlockPlan plan(uint32_t workers) const override;
   LossSum train(const Work& work, Parameters& params) const override;
 
-  uint32_t evaluation_parts() const override;  // how many pieces the workers share out
+  // An evaluation is divided into this many parts, which are distributed among the workers.
+  uint32_t evaluation_parts() const override;
   size_t metric_sums() const override { return SoftmaxQuality::kSums; }
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
   std::vector<Metric> metrics(std::span<const double> sums) const override {
@@ -90,6 +99,7 @@ class SoftmaxTask : public WeightsTask {
 
   void find_classes();
   void compute_feature_statistics();
+  // The examples on which the model is evaluated.
   const ExampleRows& tested() const { return test_.rows() > 0 ? test_ : train_; }
   // Predicts each of the `examples` of `set`, and passes its class probabilities to `use`.
   template <class Use>
@@ -104,9 +114,9 @@ class SoftmaxTask : public WeightsTask {
   LinearOptions options_;
   const ExampleBlocks blocks_;
   const float in_example_;  // the mean number of entries in an example, including the bias
-  float mean_weight_ = 1;
+  float mean_weight_ = 1;   // of the training examples
   SoftmaxForm form_;
-  std::vector<Feature> about_;  // by row
+  std::vector<Feature> about_;  // for each feature, and then for the bias
   std::vector<Key> centred_;    // features whose centre is not 0
 };
 

@@ -1,6 +1,7 @@
-// Loads the examples of the models `linear` and `lasso`, from a file in LIBSVM's format, from
-// tabular data such as CSV, or from a generator of synthetic data. Also scores files of the same
-// format with a saved model.
+// Loads the examples of the built-in linear models, `linear` and `lasso` (least squares with an L1
+// penalty), from a file in LIBSVM's format, from tabular data such as CSV, or from a generator of
+// synthetic data. Also *scores* files of the same format, which means that it computes a saved
+// model's predictions for their examples.
 #pragma once
 
 #include "data/generated/synthetic.h"
@@ -13,43 +14,51 @@
 namespace hemiola {
 
 struct LoadedExamples {
-  std::shared_ptr<NamedExamples> set;
-  bool from_file = false;
-  uint64_t digest = 0;                  // a hash of the examples
-  std::map<std::string, double> facts;  // saved with the model for ExampleSource::score
+  std::shared_ptr<NamedExamples> set;  // the training and test examples, and the feature names
+  bool from_file = false;              // false if they are synthetic
+  uint64_t digest = 0;                 // a hash of the examples
+  // Named numbers that are saved with the model because ExampleSource::score needs them, such as
+  // the mean of the labels.
+  std::map<std::string, double> facts;
 
   // How many of the first features are unscaled numeric columns of tabular data.
   uint32_t plain_numbers = 0;
 
-  // Identifies the entry `name` in the cache of parsed data, which is for data that are derived
-  // from the training set.
+  // Returns the key under which something that is computed from the training set, and is called
+  // `name`, is stored in the disk cache of parsed data.
   CacheSource worked_out(const std::string& name) const;
   // Combines these examples with their task, the model that trains on them (models/task.h).
   // REQUIRES: the task's first parameter table has a row for each feature, then one for the bias.
   LoadedTask with(std::unique_ptr<const Task> task) const;
 };
 
-// Examples whose labels are classes, for the softmax loss. They may have weights.
+// Examples whose labels are classes, for the softmax loss. Each example may have a weight in the
+// loss.
 struct LoadedClasses {
-  // Empty if `train` refers to the memory of the calling program (DataOptions::memory).
+  // Owns the examples. It has none if `train` refers to arrays that the calling program has passed
+  // in (DataOptions::memory).
   std::shared_ptr<WeightedExamples> set;
-  ExampleRows train;
+  ExampleRows train;  // a view of the training examples
+  // As in LoadedExamples.
   uint64_t digest = 0;
   std::map<std::string, double> facts;
 };
 
 class ExampleSource {
  public:
+  // `use` is the kind of model for which the columns of tabular data are encoded as features.
   explicit ExampleSource(TableUse use = TableUse::linear) : use_(use) {}
 
+  // Registers the settings of the file format or generator that `data` selects with the parser `s`.
   void declare(Settings& s, const DataOptions& data);
-  // `shape` describes the training run, and `run` supplies threads. Throws Error with file and
-  // line.
+  // `shape` has properties of the training run, such as its seed, and `run` is a parallel for loop.
+  // Throws an Error that names the file and line if the data are invalid.
   LoadedExamples load(const DataOptions& data, LinearLoss loss, const RunShape& shape,
                       const Runner& run) const;
   // The same for the softmax loss. It also reads arrays, from memory or from a safetensors file.
   LoadedClasses load_classes(const DataOptions& data, const RunShape& shape,
                              const Runner& run) const;
+  // Writes the predictions for the file that `wanted` names, and returns metrics and counts for it.
   ScoredFile score(const DataOptions& data, LinearLoss loss, const ModelReader& model,
                    const ScoreRequest& wanted) const;
 
@@ -63,8 +72,11 @@ class ExampleSource {
   LibsvmOptions file_options(const DataOptions& data, bool two_classes) const;
   GeneratedExamples make(Generator generator, uint64_t seed, const Runner& run) const;
 
-  TableUse use_;  // the kind of model for which tabular data are encoded
+  TableUse use_;  // see the constructor
   LibsvmOptions file_;
+  // The settings of the three generators: for click prediction from categorical features, for
+  // sparse logistic regression, and for the Lasso. `skew` is the exponent of the power law by which
+  // features are drawn, and `signal` is the standard deviation of the true weights.
   SyntheticClicks clicks_{.skew = 1.1, .signal = 0.5};
   SyntheticLogistic sparse_;
   SyntheticRegression lasso_;

@@ -1,6 +1,7 @@
-// Estimates how redundant the features are, from a sample of the examples. The scheme `merge`, in
-// which nodes combine the changes that each has made to its own copy of the model, needs this: when
-// many weights correct the same error, adding up the nodes' updates would overshoot.
+// Estimates how redundant the features of a linear model are, from a sample of the examples. The
+// synchronisation method `merge`, in which nodes combine the changes that each has made to its own
+// copy of the model, needs this: when many weights correct the same error, adding up the nodes'
+// updates would overshoot.
 #pragma once
 
 #include <span>
@@ -15,13 +16,13 @@ namespace hemiola {
 std::vector<float> mean_example(const SparseSpans& data, std::span<const uint32_t> examples,
                                 uint32_t features);
 
-// By feature, the mean of its squares where it occurs. A feature that never occurs gets the mean
-// over all features.
+// Returns for each feature the mean of its squared values, over the examples in which it occurs. A
+// feature that never occurs gets the mean over all features.
 std::vector<float> mean_squares(const SparseSpans& data, std::span<const uint32_t> examples,
                                 uint32_t features);
 
-// About how many features carry the same information: 1 if they are independent, and 30 for 30
-// copies of one.
+// Returns an estimate of how many features carry the same information: 1 if they are independent,
+// and 30 for 30 copies of one.
 float features_alike(const SparseSpans& data, std::span<const uint32_t> examples,
                      uint32_t features);
 

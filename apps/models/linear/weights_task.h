@@ -1,9 +1,13 @@
-// The base class for training a linear model under any loss. It defines the table of parameters,
-// and how nodes merge their copies of it under the scheme `merge`, a variant of local SGD.
+// The base class for training a linear model under any loss. A Task is a model together with its
+// training data. This class defines the table (matrix) of parameters, and how nodes combine their
+// changes to it under the synchronisation scheme `merge`. That is a variant of local SGD, in which
+// each node trains its own copy of the table and frequently used rows are combined (*merged*) more
+// often than others.
 //
 // The only table, "weights", has a row for each feature and then one for the bias. A row has a
 // weight for each output, and with AdaGrad one sum of squared gradients for all of them. The
-// subclasses differ in how they compute a step; options.h says why.
+// subclasses, for one output and for many classes, differ in how they compute a training step
+// (options.h).
 #pragma once
 
 #include <utility>
@@ -16,7 +20,8 @@ namespace hemiola {
 
 class WeightsTask : public Task {
  public:
-  // What the rows stand for, so that a resumed run can match them if the data have grown.
+  // Names each range of rows and gives its length. When training resumes from a checkpoint on data
+  // with more features, this tells which saved row belongs to which new row.
   std::vector<std::vector<RowKind>> row_kinds() const final {
     return {{{"feature", features_}, {"bias", 1}}};
   }
@@ -24,7 +29,8 @@ class WeightsTask : public Task {
  protected:
   explicit WeightsTask(uint32_t features) : features_(features) {}
 
-  // `first_squares` is the value at which AdaGrad's sums start.
+  // Describes the table. `first_squares` is the initial value of AdaGrad's sums, which are the
+  // optimiser's state in a row.
   TableSpec weights_table(uint32_t outputs, bool adagrad, float first_squares) const {
     TableSpec spec;
     spec.name = "weights";
@@ -35,18 +41,21 @@ class WeightsTask : public Task {
     return spec;
   }
 
-  // `rate` is the learning rate, times the number of rows that move one example's prediction in the
-  // same direction. `uses` says for each row how many examples have its feature. Rows with more
-  // uses are merged more often.
+  // Returns the plan for `merge`: the nodes' changes to a row are added up, and the sum is scaled
+  // down according to AdaGrad's sums. `rate` is the learning rate, times the number of rows that
+  // move one example's prediction in the same direction. `uses` says for each row how many examples
+  // have its feature. A row is merged sqrt(uses / kUsesBetweenMerges) times per epoch (`times`).
+  // `examples` is how many examples a node must process between two merges for their cost to be
+  // negligible.
   static MergePlan adagrad_merge_plan(float rate, std::vector<float> uses) {
-    constexpr float kUsesBetweenMerges = 5;  // with 50, 16 nodes learn 3 % worse
+    constexpr float kUsesBetweenMerges = 5;  // at 50, the model is 3 % worse on 16 nodes
     return {.rule = MergePlan::Rule::adagrad,
             .rate = rate,
             .examples = 32768,
             .times = {merges_for(std::move(uses), kUsesBetweenMerges)}};
   }
 
-  const uint32_t features_;
+  const uint32_t features_;  // the number of features
 };
 
 }  // namespace hemiola

@@ -1,9 +1,10 @@
-// Divides ratings into a grid of blocks, with one block for each group of users and group of items.
+// Divides (*cuts*) the ratings for matrix factorisation (Mf) into a grid of blocks, with one block
+// for each pair of a group of users and a group of items.
 //
 // Blocks in different rows and different columns of the grid share no parameters, so workers can
-// train on them in parallel. With n groups, id r is in group r mod n. Neighbouring ids, which are
-// often similarly popular, thus land in different groups, and an id can be computed from its group
-// and its index within that group.
+// train on them in parallel. With n groups, the user or item with id r is in group r mod n.
+// Neighbouring ids, which are often similarly popular, thus land in different groups, and an id can
+// be computed from its group and its index within that group.
 #pragma once
 
 #include <cstdint>
@@ -25,11 +26,12 @@ struct RatingSpans {
 
 class MfCut {
  public:
-  // The order of ratings within a block depends on the seed. REQUIRES: this object has no blocks
-  // yet.
+  // Copies the ratings into user_groups x item_groups blocks. The order of ratings within a block
+  // depends on the seed.
+  // REQUIRES: this object has no blocks yet.
   void cut(const RatingSpans& ratings, uint32_t user_groups, uint32_t item_groups, uint64_t seed);
 
-  // Lists the members that are stored in the cache of parsed data.
+  // Lists the members that are stored in the on-disk cache of parsed data.
   template <class Fields>  // DataFields (data/cache/data_cache.h)
   void fields(Fields& f) {
     f("user_groups", user_groups_), f("item_groups", item_groups_), f("mean", mean_);
@@ -39,7 +41,8 @@ class MfCut {
 
   uint32_t user_groups() const { return user_groups_; }
   uint32_t item_groups() const { return item_groups_; }
-  float mean() const { return mean_; }  // of all ratings
+  // The mean, standard deviation, minimum and maximum of the values of all ratings.
+  float mean() const { return mean_; }
   float deviation() const { return deviation_; }
   float lowest() const { return lowest_; }
   float highest() const { return highest_; }
@@ -47,7 +50,8 @@ class MfCut {
   uint32_t user_group(uint32_t block) const { return block / item_groups_; }
   uint32_t item_group(uint32_t block) const { return block % item_groups_; }
 
-  // User and item are numbers within their groups; their ids are number * groups + group.
+  // The ratings of a block. Each gives its user and its item as an index within their group, so an
+  // id is index * number of groups + group.
   std::span<const MfRating> block(uint32_t block) const {
     return {ratings_.data() + offset_[block], offset_[block + 1] - offset_[block]};
   }

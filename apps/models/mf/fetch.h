@@ -1,7 +1,9 @@
-// Matrix factorisation trains on blocks, each of which has the ratings of one group of users for
-// one group of items. This fetches the parameter rows of a block batch by batch, for tables that
-// are not entirely on this node. Ids within a block are small indices into its group of users and
-// its group of items (cut.h), so duplicates are found with an array and need no hashing.
+// Matrix factorisation (mf) trains on blocks, each of which has the ratings of one group of users
+// for one group of items. Each user and each item has a vector of factors, which is a row in a
+// table of parameters and is addressed by an integer key. If that table is not entirely on this
+// node, MfFetch fetches the rows of a block, for one batch of ratings at a time. Ids within a block
+// are small indices into its group of users and its group of items (cut.h), so duplicates are found
+// with an array and need no hashing.
 #pragma once
 
 #include <span>
@@ -12,7 +14,7 @@
 
 namespace hemiola {
 
-// The keys of a group's rows: row i has first + i * apart.
+// A group of `rows` users or items. The one with index i has the key first + i * apart.
 struct MfGroup {
   uint32_t first = 0;
   uint32_t apart = 1;
@@ -31,8 +33,9 @@ class MfFetch {
   // The keys from find().
   std::span<const Key> keys() const { return keys_; }
 
-  // Fetches the rows from find(). The pointers stay valid until the worker's next training step,
-  // even if find() is called again meanwhile.
+  // Fetches the rows with those keys from `params`, the worker's interface to the tables. The
+  // pointers stay valid until the worker's next training step, even if find() is called again
+  // meanwhile.
   void fetch(Parameters& params);
   // The addresses of the fetched rows, by index within the group.
   RowPlaces users() const { return {user_at_.data()}; }
@@ -42,12 +45,13 @@ class MfFetch {
   TableId table_;
   MfGroup users_;
   MfGroup items_;
-  uint32_t batches_ = 0;                     // calls of find() so far
-  size_t users_found_ = 0;                   // users in keys_; the rest are items
-  std::vector<uint32_t> user_in_, item_in_;  // by row: the last batch that used it, counted from 1
-  std::vector<float*> user_at_, item_at_;
+  uint32_t batches_ = 0;    // calls of find() so far
+  size_t users_found_ = 0;  // users in keys_; the rest are items
+  // By index within the group: the last batch that used the row, counted from 1.
+  std::vector<uint32_t> user_in_, item_in_;
+  std::vector<float*> user_at_, item_at_;  // by index within the group: the row's address
   std::vector<Key> keys_;
-  std::vector<float*> rows_;
+  std::vector<float*> rows_;  // the address of the row for each of keys_
 };
 
 }  // namespace hemiola

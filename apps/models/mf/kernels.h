@@ -8,31 +8,32 @@
 namespace hemiola {
 
 struct MfRating {
-  unsigned user = 0;  // `user` and `item` are row indices in the kernels' `users` and `items`
-  unsigned item = 0;
+  unsigned user = 0;  // the user's row in the kernels' argument `users`
+  unsigned item = 0;  // the item's row in `items`
   float value = 0;
 };
 
-// The settings of a gradient step. The row of a user or an item has the factors, the bias
-// (optional), and with AdaGrad a sum of squared gradients.
+// The settings of a gradient step. Each user and each item has a row of floats, which holds its
+// latent factors, the bias (optional), and with AdaGrad a sum of squared gradients.
 struct MfStep {
-  size_t factors = 0;
-  bool biases = false;
+  size_t factors = 0;   // their number in a row
+  bool biases = false;  // whether rows have a bias
   bool adagrad = false;
-  float rate = 0;
-  float first = 1;  // AdaGrad: added to the sum of squares
-  float l2 = 0;
-  float bias_l2 = 0;
+  float rate = 0;      // the learning rate
+  float first = 1;     // AdaGrad divides the rate by sqrt(first + sum of squared gradients)
+  float l2 = 0;        // the L2 penalty on the factors
+  float bias_l2 = 0;   // the L2 penalty on the biases
   float mean = 0;      // subtracted from each rating
   float per_unit = 1;  // each rating is multiplied by this after `mean` is subtracted
 };
 
 struct MfKernels {
+  // `plain` is the scalar reference for tests, and `baseline` runs on any CPU.
   static const MfKernels plain, baseline, avx2, avx512;  // kernels/vec.h
 
-  // A stochastic gradient step for each rating, in order and in place. Returns the sum of squared
-  // errors, each taken before its step. Other threads may change the same rows; then single
-  // floats of their changes or ours may be lost.
+  // A stochastic gradient step for each rating, in order and in place. `users` and `items` give the
+  // address of each row. Returns the sum of squared errors, each taken before its step. Other
+  // threads may change the same rows; then single floats of their changes or ours may be lost.
   double (*train)(const MfRating* ratings, size_t n, const RowPlaces& users, const RowPlaces& items,
                   const MfStep& step) = nullptr;
   // Returns the sum of squared errors and changes nothing.

@@ -2,15 +2,17 @@
 //
 //   mean + unit * (user's bias + item's bias + user's row . item's row).
 //
-// There is one table, "factors", with a row for each user and then one for each item. A row has the
-// factors, the bias, and with AdaGrad the sum of its squared gradients (simd.cc cites the paper).
-// `mean` and `unit` normalise the ratings (MfScale).
+// The parameters are one table (a matrix whose rows may be spread over the nodes), "factors", with
+// a row for each user and then one for each item. A row has the factors, the bias, and with AdaGrad
+// the sum of its squared gradients (simd.cc cites the paper). `mean` and `unit` normalise the
+// ratings (MfScale).
 //
 // The ratings are divided into a grid of blocks, called the *cut* (cut.h). A block has the ratings
 // of one group of users for one group of items. Training reaches a block's rows in one of three
 // ways: directly if the whole table is on this node, by fetching them for each batch (fetch.h), or
-// as two whole partitions under the scheme `rotate`. In that scheme, as in DSGD, partitions (groups
-// of rows) move to the node that needs them next.
+// as two whole *partitions*, the rows of its group of users and of its group of items. The last
+// applies if the job's *scheme*, its method of synchronising the model, is `rotate`. In that
+// scheme, as in DSGD, partitions move to the node that needs them next.
 #pragma once
 
 #include <array>
@@ -33,7 +35,7 @@ namespace hemiola {
 // Normalises the ratings, so that stars from 1 to 5 and points up to 100 need the same settings.
 struct MfScale {
   float mean = 0;
-  float unit = 1;  // a power of two near the ratings' deviation
+  float unit = 1;  // a power of two near the ratings' standard deviation
 };
 
 struct MfOptions {
@@ -42,10 +44,12 @@ struct MfOptions {
   Optimizer optimizer = Optimizer::adagrad;
   float rate = 0;  // the learning rate; 0: usual_rate()
   RateSchedule schedule;
-  float l2 = 0.05f;          // each rating adds this penalty for its two rows
-  float bias_l2 = 0.02f;     // the same for their biases
-  float init_scale = 0.03f;  // range of initial factors; larger: faster at first, worse in the end
-  // The scale of the run that is being resumed. If it is not set, it is computed from the ratings.
+  float l2 = 0.05f;       // each rating adds this penalty for its two rows
+  float bias_l2 = 0.02f;  // the same for their biases
+  // The range of the initial factors. A larger one learns faster at first, but ends worse.
+  float init_scale = 0.03f;
+  // The scale that was saved in the checkpoint from which training resumes. If it is not set, it is
+  // computed from the ratings.
   std::optional<MfScale> scale;
   // Ratings in a step. 0 means a whole block, or with several workers about 1 % of a worker's
   // ratings, which limits the harm of stale rows.
@@ -64,7 +68,8 @@ struct MfData {
   RatingSpans test;   // must outlive the task
   uint32_t users = 0;
   uint32_t items = 0;
-  // Recommendations leave out the items that a user has already rated.
+  // The trained model's recommendations for a user leave out the items that a user has already
+  // rated.
   bool knows_test = false;           // whether the items of `test` also count as already rated
   std::vector<UserItem> known = {};  // further pairs that count as already rated
 };
@@ -75,12 +80,13 @@ struct MfData {
 bool items_stay(const MfData& data, const MfOptions& options);
 // The numbers of groups of users and of items.
 std::pair<uint32_t, uint32_t> groups_for(const MfData& data, const MfOptions& options);
-// These divide the training ratings and the test ratings into blocks, each in one pass. They throw
-// Error for an id that is out of range.
+// These divide the training ratings and the test ratings into blocks, each in one sweep over the
+// ratings. They throw Error for an id that is out of range.
 void cut_for(const MfData& data, const MfOptions& options, MfCut& cut);
 void cut_test_for(const MfData& data, const MfOptions& options, MfCut& cut);
 
-// The training and evaluation code. models/task.h describes the overridden methods.
+// The training and evaluation code. Task (models/task.h) is the interface of all built-in models.
+// Its methods read and update the table through `params`.
 class MfTask : public Task {
  public:
   // `cut` and `test` are what cut_for() and cut_test_for() have made of the same data; without them
@@ -89,6 +95,7 @@ class MfTask : public Task {
   MfTask(const MfData& data, const MfOptions& options);
 
   std::vector<TableSpec> tables() const override;
+  // What the rows stand for, so that a resumed run can match them if the data have grown.
   std::vector<std::vector<RowKind>> row_kinds() const override {
     return {{{"user", users_}, {"item", items_}}};
   }
@@ -98,12 +105,17 @@ class MfTask : public Task {
   std::map<std::string, double> facts() const override;
   // Writes the rated items of each user, which are saved with the model (models/known_items.h).
   void known(const std::function<void(std::string_view)>& write) const override;
-  // Depends on MfOptions::workers, not on the argument.
+  // The list of the blocks, which are assigned to workers. It depends on MfOptions::workers, not on
+  // the argument.
   BlockPlan plan(uint32_t workers) const override;
-  // The loss is the squared error. Throws Error if it is no longer finite.
+  // Trains on the block that `work` names. The loss is the squared error. Throws Error if it is no
+  // longer finite.
   LossSum train(const Work& work, Parameters& params) const override;
 
+  // The loss of always predicting the mean rating.
   double baseline_loss() const override;
+  // How the nodes' changes are combined under the scheme `merge`, a variant of local SGD: as their
+  // mean, or with AdaGrad as a sum that is scaled down for each row.
   MergePlan merge_plan() const override {
     if (options_.optimizer != Optimizer::adagrad) return {};
     return {MergePlan::Rule::adagrad, 2 * options_.rate, 1};
@@ -112,7 +124,9 @@ class MfTask : public Task {
   // An evaluation is divided into parts, which the workers share out. Each group of the side that
   // stays (see items_stay()) makes one or more parts.
   uint32_t evaluation_parts() const override { return staying_groups() * parts_of_group_; }
+  // Under `rotate`: the staying partition that this part reads.
   Key partition_for(uint32_t part) const override { return Key{part / parts_of_group_}; }
+  // evaluate() adds to two sums: the squared error and the number of ratings.
   size_t metric_sums() const override { return 2; }
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
   std::vector<Metric> metrics(std::span<const double> sums) const override;
@@ -137,13 +151,15 @@ class MfTask : public Task {
                       Parameters& params) const;
   bool rotates() const { return options_.parallelism.rotating_nodes > 1; }
   std::array<Key, 2> partitions_of(uint32_t block) const;  // the one that stays is first
+  // Where the block's user rows and item rows are in memory under `rotate`.
   std::pair<RowPlaces, RowPlaces> partition_rows(uint32_t block, Access access,
                                                  Parameters& params) const;
   double train_rotating(const Work& work, const MfStep& step, Parameters& params) const;
   double train_fetched(uint32_t block, const MfStep& step, Parameters& params) const;
   double squared_error(std::span<const MfRating> ratings, const MfGroup& users,
                        const MfGroup& items, Parameters& params) const;
-  // Trains on some ratings of a block, and locks their rows with `latches` if that is needed.
+  // Trains on some ratings of a block, and locks their rows with `latches` (short-lived locks) if
+  // that is needed.
   double train_part(std::span<const MfRating> part, const RowPlaces& users, const RowPlaces& items,
                     const MfStep& step, Latches& latches) const;
 
@@ -151,7 +167,7 @@ class MfTask : public Task {
   MfCut cut_;
   MfCut test_cut_;  // empty if the task is evaluated on the training data
   bool items_stay_;
-  uint32_t parts_of_group_ = 1;
+  uint32_t parts_of_group_ = 1;  // evaluation parts for each staying group
   MfScale scale_;
   RatingSpans test_;
   bool knows_test_;

@@ -7,7 +7,8 @@
 
 namespace hemiola {
 
-// UserItems is the interface for queries about users and items.
+// `model` reads the saved model. The returned object predicts the rating that a user would give to
+// an item, and recommends items to a user.
 std::unique_ptr<UserItems> rating_predictor(const ModelReader& model);
 
 }  // namespace hemiola

@@ -12,34 +12,42 @@ namespace hemiola {
 
 class AlsTask final : public RankingTask {
  public:
+  // `clicks` is the training set, and `tested` is the test set, if there is one.
   AlsTask(Clicks clicks, std::optional<Clicks> tested, const RankingOptions& options);
 
   // Named numbers that are saved with the model.
   std::map<std::string, double> facts() const override;
-  // Under the scheme `merge`, nodes train their own copies of the model and combine their changes.
-  // This rule sums the changes, so an update that only one node has made is not diluted. `times` is
-  // all zeros, so rows are merged only at the end of an epoch.
+  // Under the synchronisation scheme `merge`, nodes train their own copies of the model and combine
+  // their changes. The rule `short_sum` adds the changes up, and clips a sum with a large norm, but
+  // never below the largest change of one node. So an update that only one node has made is not
+  // diluted. `times`, the number of merges of each row during an epoch, is all zeros, so rows are
+  // merged only at the end of an epoch.
   MergePlan merge_plan() const override {
     return {.rule = MergePlan::Rule::short_sum, .times = {std::vector<float>(users_ + items_)}};
   }
-  // Blocks (the units of work that workers are assigned) and steps are ranges of clicks. A row is
-  // fitted in the step that has its first click.
+  // Lists the blocks, the units of work that workers are assigned. Both blocks and steps are ranges
+  // of clicks. A row is fitted in the step that has its first click.
   BlockPlan plan(uint32_t workers) const override;
+  // Fits the rows of the block that `work` names, and returns their summed loss and the number of
+  // clicks.
   LossSum train(const Work& work, Parameters& params) const override;
 
  private:
+  // The index of the block's first click.
   size_t begin_of(uint32_t block) const { return clicks_.size() * block / blocks_; }
   // This worker's solver for the epoch, built on first use from the rows that are fixed in it.
   LeastSquares& squares_for(uint32_t epoch, Parameters& params) const;
 
   Clicks by_item_;  // the clicks, with users and items swapped
-  // If this run resumes an earlier one: the clicks that were only in the earlier data
-  // (options.known). A row with new clicks is fitted to these too, or it would forget them. The
-  // blocks do not depend on them, because a node may not have access to the resumed model.
+  // If this run resumes an earlier one: the clicks that were only in the earlier data. They were
+  // saved with the earlier model, and come in options.known. A row with new clicks is fitted to
+  // these too, or it would forget them. The division into blocks ignores them, because it must be
+  // the same on all nodes, and a node may not have access to the earlier model.
   Clicks earlier_, earlier_by_item_;
   // The weight of the L2 penalty: the setting l2 times the mean of sqrt(clicks per user) and
-  // sqrt(clicks per item). The singular values of a random click matrix grow in this way, and the
-  // penalty suppresses the small singular values.
+  // sqrt(clicks per item). The penalty suppresses the small singular values of the matrix of
+  // clicks. It is scaled like this because the singular values of a matrix of random clicks grow
+  // with these square roots.
   float penalty_ = 0;
 };
 

@@ -1,30 +1,36 @@
-// Ranking by a loss on pairs. Each click, which is any sign that a user likes an item, is compared
-// with an item that the user has not clicked (a *negative*), and -log sigmoid(score of the clicked
-// item - score of the negative) is minimised: Rendle et al., BPR: Bayesian Personalized Ranking
-// from Implicit Feedback (UAI 2009). Of several drawn items the one that scores highest is the
-// negative: Zhang et al., Optimizing Top-N Collaborative Filtering via Dynamic Negative Item
-// Sampling (SIGIR 2013).
+// A recommendation model that learns to rank items for each user from a loss on pairs of items.
+// Each click, which is any sign that a user likes an item, is compared with an item that the user
+// has not clicked (a *negative*), and -log sigmoid(score of the clicked item - score of the
+// negative) is minimised: Rendle et al., BPR: Bayesian Personalized Ranking from Implicit Feedback
+// (UAI 2009). Of several drawn items the one that scores highest is the negative: Zhang et al.,
+// Optimizing Top-N Collaborative Filtering via Dynamic Negative Item Sampling (SIGIR 2013).
 //
-// Each user and each item has a row with its embedding, followed by AdaGrad's sum of squared
-// gradients.
+// Each user and each item has a row in a *table* (a matrix of parameters), which holds its
+// embedding, followed by AdaGrad's sum of squared gradients.
 #pragma once
 
 #include "models/ranking/ranking.h"
 
 namespace hemiola {
 
+// The model together with its training data, in the form that the generic training loop runs.
 class BprTask final : public RankingTask {
  public:
   using RankingTask::RankingTask;
-  // The default settings for this loss.
+  // The default settings for this loss: the L2 penalty, the learning rate and the clicks per step.
   static RankingOptions usual() { return {.l2 = 0.03f, .rate = 0.2f, .batch = 512}; }
 
   std::vector<TableSpec> tables() const override;
   std::vector<SamplerSpec> samplers() const override;  // how negatives are drawn
-  // How nodes combine their updates when each trains its own copy of the model (merge_plan.h).
+  // How nodes combine their updates when each trains its own copy of the model (merge_plan.h). They
+  // add up their changes to a row, and scale the sum down according to AdaGrad's sums. The scaling
+  // takes the learning rate times 3, because a user and two items move each prediction. The 1 is
+  // AdaGrad's epsilon.
   MergePlan merge_plan() const override { return {MergePlan::Rule::adagrad, 3 * options_.rate, 1}; }
-  // Each block (unit of work) has all clicks of its users, so no other worker changes their rows.
+  // Divides the clicks into *blocks*, the units of work that are assigned to workers. A block has
+  // all clicks of its users, so no other worker changes the rows of these users.
   BlockPlan plan(uint32_t workers) const override;
+  // Trains on the block that `work` names, and returns its summed loss.
   LossSum train(const Work& work, Parameters& params) const override;
 };
 

@@ -11,8 +11,8 @@
 
 namespace hemiola {
 
-// Returns how many of the sorted values are at most `value`. The binary search is branch-free,
-// because its branches could not be predicted.
+// Returns how many of the values in `rising`, which are in ascending order, are at most `value`.
+// The binary search is branch-free, because its branches could not be predicted.
 template <class T>
 size_t count_up_to(std::span<const T> rising, T value) {
   if (rising.empty()) return 0;
@@ -25,11 +25,12 @@ size_t count_up_to(std::span<const T> rising, T value) {
 class Clicks {
  public:
   Clicks() {}
-  // Takes the ratings of at least `least` as clicks, except for those that `others` has too.
+  // Makes a click of each rating (a user, an item and a value) whose value is at least `least`,
+  // unless `others` already has that click.
   Clicks(const Ratings& ratings, float least, const Clicks& others = {});
 
-  // The value of each rating is the weight of its click, and the weights of a repeated click add
-  // up. Throws Error if a weight is missing or negative.
+  // Like the constructor, but the value of each rating is the weight of its click, and the weights
+  // of a repeated click add up. Throws Error if a weight is missing or negative.
   static Clicks with_weights(const Ratings& ratings, float least);
 
   // The same clicks with users and items exchanged.
@@ -54,11 +55,12 @@ class Clicks {
     if (weights_.empty() || user >= users()) return {};
     return {weights_.data() + first_[user], weights_.data() + first_[user + 1]};
   }
-  // 1 if the clicks have no weights. REQUIRES: has(user, item).
+  // The weight of one click, or 1 if the clicks have no weights. REQUIRES: has(user, item).
   float weight(uint32_t user, uint32_t item) const {
     return weights_.empty() ? 1 : weights_[place_of(user, item)];
   }
-  // The first user whose clicks begin at or after this position in the list of all clicks.
+  // The first user whose clicks begin at or after this position in the list of all clicks, which is
+  // ordered by user.
   uint32_t user_from(size_t click) const {
     return static_cast<uint32_t>(std::ranges::lower_bound(first_, click) - first_.begin());
   }
@@ -73,7 +75,7 @@ class Clicks {
   }
 
   uint32_t item_count_ = 0;
-  std::vector<size_t> first_;  // where each user's items begin, then the end
+  std::vector<size_t> first_;  // where each user's items begin in items_, and finally its size
   std::vector<uint32_t> items_;
   std::vector<float> weights_;  // one for each of items_, or none
 };

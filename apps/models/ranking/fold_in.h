@@ -1,6 +1,7 @@
-// Adds new users and items to a saved model of ratings or of clicks (implicit feedback) without
-// retraining it. Each new row minimises the model's loss while the old rows stay fixed. A known
-// user with a new click on a known item is refitted in the same way.
+// Adds new users and items to a saved recommendation model, which was trained on ratings or on
+// clicks (implicit feedback), without retraining it. The model has one row (embedding vector) for
+// each user and item. Each new row minimises the model's loss while the old rows stay fixed. A
+// known user with a new click on a known item is refitted in the same way.
 #pragma once
 
 #include <string>
@@ -10,9 +11,10 @@
 
 namespace hemiola {
 
-// Writes the extended model into `folder`, which must exist and be empty. `events` are the new
-// clicks or ratings. The items in a known user's new events count as already seen. Throws Error if
-// a model of ratings gets events without ratings.
+// Writes the extended model into `folder`, which must exist and be empty. `events.train` has the
+// new clicks or ratings, and `events.test` is ignored. The model lists the items that each user has
+// already seen, and the items of the new events are added to these lists. Throws Error if a model
+// of ratings gets events without ratings.
 void fold_in(const ModelReader& model, const RatingsSplit& events, const std::string& folder);
 
 }  // namespace hemiola

@@ -1,5 +1,11 @@
-// The inner loops of the recommender `ranking` (ranking.h), compiled once for each instruction set.
-// This header must not define inline functions; kernels/vec_kernels.h says why.
+// The inner loops of the recommender `ranking` (ranking.h), which learns from clicks which items a
+// user prefers. Each user and each item has a *row* of floats that begins with its embedding, whose
+// values are called *factors*. The score of an item for a user is the dot product of their factors,
+// written a . b below.
+//
+// The loops are compiled once for each instruction set. This header must not define inline
+// functions, because the linker might keep a copy with instructions that the machine lacks
+// (kernels/vec_kernels.h).
 #pragma once
 
 #include <cstddef>
@@ -9,20 +15,24 @@ namespace hemiola {
 // The largest number of items that one call of score_all() handles.
 constexpr size_t kRankedAtOnce = 512;
 
+// The hyperparameters of a gradient step.
 struct RankingStep {
-  size_t factors = 0;  // a row has this many, followed by AdaGrad's sum of squared gradients
-  float rate = 0, l2 = 0;
-  float first = 0;  // added to that sum before its square root is taken
+  size_t factors = 0;      // a row has this many, followed by AdaGrad's sum of squared gradients
+  float rate = 0, l2 = 0;  // the learning rate, and the weight of the L2 penalty
+  float first = 0;         // added to AdaGrad's sum before its square root is taken
 };
 
 struct RankingKernels {
-  static const RankingKernels plain, baseline, avx2, avx512;  // kernels/vec.h
+  // `plain` is a scalar reference for tests, and `baseline` is for processors without AVX2.
+  // kernels/vec.h selects an implementation.
+  static const RankingKernels plain, baseline, avx2, avx512;
 
   // out[i] = one . rows[i], for n rows.
   void (*score)(const float* one, float* const* rows, size_t n, size_t factors,
                 float* out) = nullptr;
-  // out[u * kRankedAtOnce + i] = users[u] . items[i], for m users and n <= kRankedAtOnce items;
-  // rounding does not depend on u or i. `room` is scratch memory for kRankedAtOnce rows.
+  // out[u * kRankedAtOnce + i] = users[u] . items[i], for m users and n <= kRankedAtOnce items. The
+  // rounding of a score does not depend on the positions u and i. `room` is scratch memory for
+  // kRankedAtOnce rows.
   void (*score_all)(float* const* users, size_t m, float* const* items, size_t n, size_t factors,
                     float* room, float* out) = nullptr;
   // How many of n scores are at least `least`.
@@ -30,9 +40,10 @@ struct RankingKernels {
   // sum += weights[i] * rows[i], for n rows.
   void (*add)(const float* weights, float* const* rows, size_t n, size_t factors,
               float* sum) = nullptr;
-  // Computes a gradient step for the rows of the user, the clicked item and the negative item, and
-  // adds it to the three rows of `to`, which may be `rows` themselves. `pull` is minus the
-  // derivative of the loss with respect to the difference of the scores.
+  // Computes a gradient step for the three `rows`, which are those of a user, a clicked item and a
+  // negative sample (an item that should rank lower). Adds the step to the three rows of `to`,
+  // which may be `rows` themselves. `pull` is minus the derivative of the loss with respect to the
+  // clicked item's score minus the negative's.
   void (*step)(float* const* rows, float pull, const RankingStep& step, float* const* to) = nullptr;
 };
 

@@ -1,6 +1,7 @@
 // One step of alternating least squares on clicks (implicit feedback). It finds the best row
-// (embedding) for a user while the rows of all items are fixed, or the other way round. With s the
-// row's score for one of the fixed rows, its loss is
+// (embedding) for a user while the rows of all items are fixed, or the other way round. The row's
+// score s for one of the fixed rows is their dot product. A user's clicks are the items that they
+// clicked, and an item's clicks are the users who clicked it. The row's loss is
 //
 //   sum over its clicks of weight * (1 - s)^2  +  unclicked * sum over the rest of s^2
 //     +  penalty * |row|^2
@@ -23,7 +24,8 @@ class LeastSquares {
  public:
   using Rows = std::span<float* const>;
 
-  // `factors` is the length of a row. The other two are the constants of the loss above.
+  // `factors` is the length of a row. `unclicked` is the weight of a pair without a click, and
+  // `penalty` that of the L2 penalty, as in the loss above.
   LeastSquares(size_t factors, float unclicked, float penalty);
   LeastSquares(const LeastSquares&) = delete;
 
@@ -34,9 +36,10 @@ class LeastSquares {
     std::span<const float> change;  // valid until the next call
     float loss;                     // before the change, without the penalty
   };
-  // Returns the change of `row` after `steps` conjugate gradient steps; as many steps as there are
-  // factors reach the minimum. The first weights.size() clicks have these `weights`, and the
-  // remaining ones have the weight 1. REQUIRES: the rows `clicked` were passed to add_others().
+  // Returns the change of `row` after `steps` conjugate gradient steps; it reaches the minimum if
+  // `steps` equals `factors`. `clicked` holds the fixed rows of its clicks. The first
+  // weights.size() clicks have these `weights`, and the remaining ones have the weight 1. REQUIRES:
+  // the rows `clicked` were passed to add_others().
   Solution solve(const float* row, Rows clicked, size_t steps, std::span<const float> weights = {});
 
  private:
@@ -48,7 +51,7 @@ class LeastSquares {
   const size_t factors_;
   const float unclicked_, penalty_;
   std::vector<float> square_;  // unclicked * the Gram matrix, plus the penalty on the diagonal
-  std::vector<float*> square_rows_;  // of square_
+  std::vector<float*> square_rows_;  // pointers to the rows of square_
   // The conjugate gradient method's solution, residual, search direction, and matrix * direction.
   std::vector<float> change_, slope_, direction_, curvature_;
 };

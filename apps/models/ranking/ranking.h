@@ -1,9 +1,10 @@
-// Recommendation from implicit feedback, which this folder calls clicks. An item's score for a user
-// is the dot product of their rows, and clicked items should score higher than others. RankingTask
-// has the tables and the evaluation; it is trained by alternating least squares (als.h) or by
-// Bayesian personalised ranking (bpr.h).
+// Recommendation from implicit feedback, which the code calls clicks. An item's score for a user
+// is the dot product of their vectors of factors, and clicked items should score higher than
+// others. RankingTask has the data, declares the parameters and evaluates them. Its subclasses
+// train them by alternating least squares (als.h) or by Bayesian personalised ranking (bpr.h).
 //
-// There is one table of parameters, "factors". It has a row for each user, then one for each item.
+// There is one table (matrix) of parameters, "factors". It has a row with the vector of each user,
+// then one for each item.
 #pragma once
 
 #include <map>
@@ -19,17 +20,23 @@ namespace hemiola {
 
 // A comment that begins with "als" or "bpr" applies only to that method. The defaults suit als.
 struct RankingOptions {
-  uint32_t factors = 32;
-  float min_rating = 0;         // a rating below this does not count as a click
-  bool weighted = false;        // a rating is the weight of its click
-  float unclicked = 0.1f;       // als: the weight of a pair without a click
-  uint32_t negatives = 8;       // bpr: negative items that are sampled for each click
-  float l2 = 0.7f;              // the L2 penalty; als scales it (AlsTask::penalty_), bpr does not
-  float rate = 1;               // als: how far a row moves towards its least-squares solution
-  uint32_t batch = 4096;        // clicks in a step
-  bool knows_test = false;      // whether known() also lists the test clicks
-  std::vector<UserItem> known;  // further pairs that known() lists, sorted
-  Parallelism parallelism;
+  uint32_t factors = 32;   // the length of a vector
+  float min_rating = 0;    // a rating below this does not count as a click
+  bool weighted = false;   // whether a rating is used as the weight of its click
+  float unclicked = 0.1f;  // als: the weight of a user-item pair without a click
+  uint32_t negatives = 8;  // bpr: negative items that are sampled for each click
+  // The L2 penalty. Under als it is scaled up with the mean numbers of clicks per user and per item
+  // (AlsTask::penalty_). Under bpr it is used as it is.
+  float l2 = 0.7f;
+  // Under als, how far a row moves towards its least-squares solution. Under bpr, the learning
+  // rate.
+  float rate = 1;
+  uint32_t batch = 4096;    // clicks in a step
+  bool knows_test = false;  // whether RankingTask::known() lists the test clicks too
+  // Further clicks for RankingTask::known(), sorted: those of an earlier model that is trained
+  // further.
+  std::vector<UserItem> known;
+  Parallelism parallelism;  // how many workers train, and how they synchronise
   uint64_t seed = 1;
 };
 
@@ -39,28 +46,32 @@ inline constexpr float kUnknownItemScore = -1e30F;
 
 class RankingTask : public Task {
  public:
-  // Throws Error when there is nothing to learn. Without `test` the training clicks are ranked.
+  // Throws Error when there is nothing to learn. Without `test`, the model is evaluated on the
+  // training clicks.
   RankingTask(Clicks clicks, std::optional<Clicks> test, const RankingOptions& options);
 
   std::vector<TableSpec> tables() const override;
+  // For each table, what its consecutive ranges of rows stand for, and their lengths.
   std::vector<std::vector<RowKind>> row_kinds() const override {
     return {{{"user", users_}, {"item", items_}}};
   }
   // Named numbers that are saved with the model because predictions need them.
   std::map<std::string, double> facts() const override;
-  // Writes the clicked items of each user, in the format of KnownItems. They are saved with the
+  // Writes the clicked items of each user, as lines "USER: ITEM ITEM ...". They are saved with the
   // model, so that it does not recommend items that a user has already seen.
   void known(const std::function<void(std::string_view)>& write) const override;
 
   // The evaluation ranks each user's test items among the items that other users, but not this one,
-  // clicked in the training set. It uses at most 10,000 users. Workers evaluate the parts
-  // separately, and metrics() gets the total of their `sums`.
+  // clicked in the training set. It uses at most 10,000 users. These are divided into
+  // evaluation_parts() parts, which workers evaluate separately. Each part adds to metric_sums()
+  // numbers in `sums`, and metrics() gets their totals.
 
   uint32_t evaluation_parts() const override;
   size_t metric_sums() const override;
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
-  // The metrics are auc, ndcg10 and hit10, the share of users with a test item among their first
-  // ten.
+  // The metrics are auc (the area under the ROC curve), ndcg10 (the normalised discounted
+  // cumulative gain of the first ten recommendations) and hit10, the share of users with a test
+  // item among their first ten.
   std::vector<Metric> metrics(std::span<const double> sums) const override;
 
   const Clicks& clicks() const { return clicks_; }
@@ -73,7 +84,8 @@ class RankingTask : public Task {
   // Fetches the rows with these keys, and stores a pointer to each in `out`.
   static void find_rows(std::span<const Key> keys, Access access, Parameters& params,
                         std::vector<float*>& out);
-  static LossSum finite(LossSum loss, const Work& work);  // throws Error if the loss is not finite
+  // Returns `loss`, or throws Error if it is not finite. `work` identifies the block and the epoch.
+  static LossSum finite(LossSum loss, const Work& work);
 
   RankingOptions options_;
   const uint32_t users_, items_;

@@ -13,8 +13,9 @@
 namespace hemiola {
 namespace {
 
-constexpr TableId kTable{0};
+constexpr TableId kTable{0};  // the matrix of embeddings: first the users, then the items
 
+// Appends a click, which is stored as a rating of 1.
 inline void add(Ratings& to, uint32_t user, uint32_t item) {
   to.user.push_back(user), to.item.push_back(item), to.value.push_back(1);
 }
@@ -34,21 +35,24 @@ inline RatingsSplit circles(uint32_t users, uint32_t items, uint32_t clicks) {
   return split;
 }
 
-// Makes the training code for these clicks; by default that of alternating least squares.
+// Makes a *task* of the type Kind, an object that holds these clicks and the code that trains and
+// evaluates a model on them. The default trains by alternating least squares.
 template <class Kind = AlsTask>
 Kind ranking_of(const RatingsSplit& split, const RankingOptions& options) {
   const Clicks clicks(split.train, options.min_rating);
   return {clicks, Clicks(split.test, options.min_rating, clicks), options};
 }
 
-// One worker with its own tables. With `by_pointer` it looks up each row by its key, as it would if
-// rows were on other nodes.
+// One worker that trains the task `of`, with all tables (matrices of parameters) in its own memory.
+// With `by_pointer` it asks for a pointer to each row by the row's key, as it would if rows were on
+// other nodes, instead of indexing one array.
 struct Learner {
   explicit Learner(const RankingTask& of, bool by_pointer = false)
       : task(of),
         tables(task.tables(), by_pointer),
         params(tables, task.samplers(), 3, by_pointer) {}
 
+  // Trains on all blocks (parts of the training data) once, and returns the summed loss.
   LossSum epoch(uint32_t number) {
     LossSum sum;
     for (uint32_t b = 0; b < task.plan(1).blocks.size(); ++b) {
@@ -65,6 +69,7 @@ struct Learner {
     for (const Metric& m : task.metrics(sums)) all[m.name] = m.value;
     return all;
   }
+  // The embedding with this key, without the optimiser's state that may follow it in its row.
   std::vector<double> row(uint32_t key) {
     const auto row = tables.row(kTable, Key{key});
     return {row.begin(), row.end() - (task.tables()[0].value_columns > 0)};

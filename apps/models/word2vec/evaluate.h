@@ -1,4 +1,5 @@
-// Evaluates word vectors by analogies, and by similarities that people judged.
+// Evaluates word vectors by analogies, and by comparing the cosines of pairs of words with the
+// similarities that people have given them. A word is identified by its index in the vocabulary.
 //
 // The analogy "a is to b as c is to d" is answered correctly if, of all words except a, b and c, d
 // has the largest cosine with b - a + c. All vectors have length 1 (3CosAdd: Mikolov, Yih, Zweig:
@@ -20,12 +21,13 @@ namespace hemiola {
 
 // Pairs of words with scores that people gave them.
 struct SimilaritySet {
-  std::string name;  // the metric's name: "ws353"
+  std::string name;  // the name under which the result is reported, such as "ws353"
   std::span<const std::array<uint32_t, 2>> pairs;
   std::span<const float> scores;  // by pair
 };
 
-// The data must outlive the WordEvaluation.
+// The test data, which must outlive the WordEvaluation. Semantic analogies are about meaning
+// (Paris, France, Rome, Italy), and syntactic ones about grammar (big, bigger, cold, colder).
 struct WordQuestions {
   std::span<const std::array<uint32_t, 4>> semantic;  // a, b, c, d
   std::span<const std::array<uint32_t, 4>> syntactic;
@@ -34,13 +36,16 @@ struct WordQuestions {
 
 class WordEvaluation {
  public:
-  // Only words below `analogy_words` can be answers, and analogies with other words are left out.
-  // Throws Error for a word that is not below `words`.
+  // `table` is the matrix of parameters with the vectors: `words` rows of `dim` floats. Only words
+  // with an index below `analogy_words` can be answers, and analogies with other words are left
+  // out. Throws Error if `questions` has an index that is not below `words`.
   WordEvaluation(const WordQuestions& questions, TableId table, uint32_t dim, uint32_t words,
                  uint32_t analogy_words, const Word2VecKernels& kernels);
 
-  // evaluate() adds the counts of one part to `sums`, which has an entry for each analogy and each
-  // pair. metrics() takes the total over all parts.
+  // evaluate() reads the vectors from `params`, and adds the results of one part to `sums`, which
+  // has an entry for each analogy and each pair. Part 0 adds the cosines of the pairs, and every
+  // other part adds its counts for the analogies. metrics() computes the accuracies and
+  // correlations from the total over all parts.
   uint32_t parts() const;
   size_t sums() const { return analogies_.size() + pairs_.size(); }
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const;
@@ -50,7 +55,7 @@ class WordEvaluation {
 
  private:
   using Four = std::array<uint32_t, 4>;
-  struct Asked;  // the analogies' vectors
+  struct Asked;  // the results of ask()
 
   // Fills asked_ and places_.
   void find_places();
@@ -63,12 +68,12 @@ class WordEvaluation {
 
   TableId table_;
   uint32_t dim_;
-  uint32_t answers_;             // only words 0 .. answers_ - 1 can be answers
-  std::vector<Four> analogies_;  // first the semantic ones
-  size_t semantic_ = 0;
+  uint32_t answers_;                            // only words 0 .. answers_ - 1 can be answers
+  std::vector<Four> analogies_;                 // first the semantic ones
+  size_t semantic_ = 0;                         // the number of semantic analogies
   std::vector<Key> asked_;                      // the words of all analogies, each once
   std::vector<Four> places_;                    // by analogy: where its words are in asked_
-  std::vector<std::array<uint32_t, 2>> pairs_;  // of all sets
+  std::vector<std::array<uint32_t, 2>> pairs_;  // the pairs of all of sets_
   std::vector<SimilaritySet> sets_;
   const Word2VecKernels& kernels_;
 };

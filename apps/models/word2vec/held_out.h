@@ -1,4 +1,5 @@
-// Evaluates the training loss of word vectors on held-out sentences.
+// Evaluates word2vec vectors on held-out sentences, with the same loss as in training (skip-gram
+// with negative sampling).
 #pragma once
 
 #include <cstdint>
@@ -15,13 +16,14 @@ namespace hemiola {
 class HeldOutText {
  public:
   // `windows` yields the context windows of the held-out sentences, and `negatives` is the
-  // distribution of negative samples. Each pair of words gets `draws` negative samples, which are
-  // the same in every evaluation.
+  // distribution of negative samples. Each pair of a word and a word in its window gets `draws`
+  // negative samples, which are the same in every evaluation. `dim` is the length of a word vector,
+  // and `kernels` has the numeric routine that computes the loss.
   HeldOutText(Word2VecWindows windows, const SamplerSpec& negatives, uint32_t draws, uint32_t dim,
               uint64_t seed, const Word2VecKernels& kernels);
 
-  // The evaluation covers at most 100,000 words, in parts of 5,000 that the workers share out.
-  // Returns the number of parts.
+  // The evaluation covers at most 100,000 words, in parts of 5,000 that are divided among the
+  // workers. Returns the number of parts.
   uint32_t parts() const;
   static constexpr size_t kSums = 2;  // the loss, and the number of words
   // Adds the kSums statistics of one part to `sums`. `params` gives access to the word vectors.

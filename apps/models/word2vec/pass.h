@@ -1,5 +1,7 @@
-// One worker's word2vec training on one block, which is a contiguous part of the text. It
-// prefetches embedding rows and requests negative samples several steps ahead.
+// One worker's word2vec training on one block, which is a contiguous part of the text. A block is
+// trained in *steps*, each of which covers a range of consecutive centre words. The embeddings are
+// the *rows* of two tables, the input and the output embeddings, and may be stored on other nodes.
+// The worker therefore requests rows and negative samples several steps ahead.
 #pragma once
 
 #include <deque>
@@ -30,7 +32,8 @@ class Word2VecPass {
   Word2VecPass(const Word2VecShape& shape, const Word2VecKernels& kernels, const Block& block,
                const Block& next, Parameters& params);
 
-  // Trains on the next step of the block and returns its loss. The caller ends the step.
+  // Trains on the next step of the block and returns its loss. `rate` is the learning rate. The
+  // caller then tells the parameter server that the step has ended.
   double train(float rate);
 
  private:
@@ -46,8 +49,10 @@ class Word2VecPass {
   void prefetch(const Block& block, const Word2VecSpan& span, size_t ahead);
   // Draws the step's negative samples, and lists its words in inputs_, outputs_ and counts_.
   void lay_out(const Planned& step);
+  // Sets `rows` to writable pointers to the embeddings of `words` in `table`.
   void find_rows(TableId table, std::span<const uint32_t> words, std::vector<float*>& rows);
-  // Trains on the words that lay_out() has listed, and returns the loss.
+  // Trains on the words that lay_out() has listed, and returns the loss. `input` and `output` give
+  // the addresses of their rows, and `step` has the dimension and the learning rate.
   double train_laid_out(const Word2VecGroups& groups, const RowPlaces& input,
                         const RowPlaces& output, const Word2VecStep& step);
   // The same for tables whose rows may be changed only under a latch (a short-term lock).
@@ -58,16 +63,18 @@ class Word2VecPass {
   const Word2VecKernels& kernels_;
   const Block& block_;
   const Block& next_;
-  Parameters& params_;
+  Parameters& params_;  // the worker's access to the tables
   // The input and output embeddings, if both are available as plain arrays on this node.
   std::optional<Parameters::Direct> input_, output_;
 
   size_t now_ = 0;               // the number of the next step within the block
   std::deque<Planned> planned_;  // steps from now_ on
-  std::vector<Key> keys_;
-  // The step's words, in groups of pairs that share their outputs. Group g has counts_[g] words of
-  // inputs_ (one unless shape_.shared), and a centre word and its negatives in outputs_.
+  std::vector<Key> keys_;        // scratch space for the ids of rows
+  // The step's words, in *groups*. A group consists of a centre word and its negatives, which are
+  // in outputs_, and the neighbours that are trained against them, which are in inputs_. Group g
+  // has counts_[g] neighbours if shape_.shared is set, and otherwise one.
   std::vector<uint32_t> inputs_, outputs_, counts_;  // as in Word2VecGroups
+  // The number of groups.
   size_t groups_ = 0;
   std::vector<float*> input_rows_, output_rows_;  // of inputs_ and outputs_
   std::vector<float> before_, change_;            // an input row before its update, and the update

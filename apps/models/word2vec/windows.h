@@ -1,6 +1,7 @@
-// Chooses the words of a text to train on, and their windows (the neighbouring words with which
-// each is paired). This is a pure function of seed, epoch and position in the text, however the
-// text is cut into blocks (the parts that workers are assigned).
+// Chooses the words of a text on which word2vec trains, and their windows. A *window* consists of
+// the neighbours with which a word, its *centre word*, is paired. This is a pure function of seed,
+// epoch and position in the text, however the text is cut into blocks (the parts that workers are
+// assigned).
 #pragma once
 
 #include <cstdint>
@@ -11,9 +12,11 @@ namespace hemiola {
 
 class Word2VecWindows {
  public:
-  // `tokens` is the text as word ids, and `counts` is each word's frequency. The data must outlive
-  // this. With t = `subsample`, a word whose share s of the text exceeds t is kept with probability
-  // sqrt(t/s) + t/s, as in the original word2vec program. If t is 0, all words are kept.
+  // `tokens` is the text as word ids, `sentence_ends` has the position after each sentence, and
+  // `counts` is each word's frequency. The data must outlive this object. A window extends equally
+  // far to both sides, by a random number of kept words from 1 to `window`. With t = `subsample`, a
+  // word whose share s of the text exceeds t is kept with probability sqrt(t/s) + t/s, as in the
+  // original word2vec program. If t is 0, all words are kept.
   Word2VecWindows(std::span<const uint32_t> tokens, std::span<const uint64_t> sentence_ends,
                   std::span<const uint64_t> counts, double subsample, uint32_t window,
                   uint64_t seed);
@@ -27,12 +30,13 @@ class Word2VecWindows {
   // The kept words of a part of the text, with the words around the part that are in their windows.
   struct Block {
     std::vector<uint32_t> words;   // kept words, and kBreak
-    std::vector<uint8_t> reach;    // by word: the size of its window as a centre word
-    std::vector<uint32_t> starts;  // in `words`: where each step begins, then the end
+    std::vector<uint8_t> reach;    // for each of `words`: how far its window extends to each side
+    std::vector<uint32_t> starts;  // in `words`: where each training step begins, then the end
     size_t steps() const { return starts.size() - 1; }
   };
 
-  // Cuts [begin, end) of the text into steps of `step` words, kept or not.
+  // Fills `block` from the positions [begin, end) of the text. Each training step covers `step`
+  // positions, whether or not their words are kept.
   void fill(Block& block, uint32_t epoch, uint64_t begin, uint64_t end, uint32_t step) const;
 
  private:
@@ -53,17 +57,18 @@ class Word2VecWindows {
   uint64_t seed_;
 };
 
-// A step's pairs of words: centre words [first, last) of a block, their neighbours in [from, to).
+// The words of one training step, as indices into Block::words. Its centre words are [first, last),
+// and their neighbours lie in [from, to).
 struct Word2VecSpan {
   uint32_t first = 0, last = 0;
   uint32_t from = 0, to = 0;
-  uint32_t pairs = 0;
+  uint32_t pairs = 0;    // of a centre word and a neighbour
   uint32_t centres = 0;  // centre words that have neighbours
 };
 Word2VecSpan span_of_step(const Word2VecWindows::Block& block, size_t step);
 
-// Calls centre(i, from, to) for each centre word with neighbours, which are words[from .. to)
-// without words[i].
+// Calls centre(i, from, to) for each centre word i in [first, last) that has neighbours. These are
+// words[from .. to) without words[i].
 template <class Each>
 void each_window(const Word2VecWindows::Block& block, uint32_t first, uint32_t last,
                  Each&& centre) {

@@ -1,9 +1,10 @@
 // Word vectors: skip-gram with negative sampling.
 //
-// Tables "input" (TableId 0), whose rows are the resulting vectors, and "output" (TableId 1) have a
-// row for each word. For two words that are near each other, a step increases the dot product of
-// one's input row and the other's output row. It decreases the products with the output rows of a
-// few words drawn at random, which are called *negatives*.
+// Two tables (matrices of parameters), "input" (TableId 0), whose rows are the resulting vectors,
+// and "output" (TableId 1), have a row for each word. For a *centre word* and another word within a
+// window around it in the text, a step increases the dot product of the input row of one and the
+// output row of the other. It decreases the products with the output rows of a few words drawn at
+// random, which are called *negatives*.
 //
 // Source: Mikolov, Sutskever, Chen, Corrado, Dean: "Distributed Representations of Words and
 // Phrases and their Compositionality", NIPS 2013, sections 2.2 (negative sampling) and 2.3
@@ -32,23 +33,25 @@ struct Word2VecOptions {
   enum class Sharing : uint8_t { own, window };
 
   uint32_t dim = 100;
-  uint32_t window = 5;  // at most, on each side; a centre word draws a size from 1 .. window
-  uint32_t negatives = 5;
+  uint32_t window = 5;     // at most, on each side; a centre word draws a size from 1 .. window
+  uint32_t negatives = 5;  // for each pair of words, or each centre word
   Sharing sharing = Sharing::own;
-  float power = 0.75f;      // words are drawn as negatives in proportion to count ^ power
-  float subsample = 1e-4f;  // words with a larger share of the text are skipped at random, but none
-                            // with less than some 100 occurrences; 0: none
-  float init_scale = 4;     // input rows begin within +- init_scale / dim. The published program
-                            // has 0.5, gensim 1; docs/models/word2vec.md compares them
-  float rate = 0.025f;      // the learning rate at the start
-  float rate_end = 1e-4f;   // `rate` falls linearly to this share of itself over all epochs
-  uint32_t epochs = 5;      // the planned number, over which the rate falls
-  uint32_t batch = 2048;    // words of the text in a step
-  uint32_t lookahead = 8;   // rows and negatives are prefetched this many steps ahead
+  float power = 0.75f;  // words are drawn as negatives in proportion to count ^ power
+  // Occurrences of words that make up more than this share of the text are skipped at random,
+  // except for words that occur fewer than about 100 times. With 0, nothing is skipped.
+  float subsample = 1e-4f;
+  // The values of input rows begin within +- init_scale / dim. The original word2vec program uses
+  // 0.5, and gensim uses 1; docs/models/word2vec.md compares them.
+  float init_scale = 4;
+  float rate = 0.025f;     // the learning rate at the start
+  float rate_end = 1e-4f;  // `rate` falls linearly to this share of itself over all epochs
+  uint32_t epochs = 5;     // the planned number, over which the rate falls
+  uint32_t batch = 2048;   // words of the text in a step
+  uint32_t lookahead = 8;  // rows and negatives are prefetched this many steps ahead
   // A block is the part of the text that a worker is assigned at once.
   uint32_t block = 0;               // words in a block; 0: depends on `workers` and the text
-  uint32_t workers = 1;             // for block = 0
-  uint32_t analogy_words = 30'000;  // analogies are limited to the most frequent words
+  uint32_t workers = 1;             // used to choose the size of a block if `block` is 0
+  uint32_t analogy_words = 30'000;  // analogies use only this many most frequent words
   Parallelism parallelism;          // how many workers there are, and how they synchronise
   uint64_t seed = 1;
 };
@@ -61,7 +64,7 @@ struct Word2VecData {
   std::span<const uint64_t> counts;         // by word: how often it is in the text; descending
   WordQuestions questions;                  // analogies and word similarities for the evaluation
   std::span<const uint32_t> held_tokens = {};  // sentences that are held out for evaluation
-  std::span<const uint64_t> held_ends = {};
+  std::span<const uint64_t> held_ends = {};    // like sentence_ends, for held_tokens
 };
 
 // The training and evaluation code. models/task.h describes the overridden methods.
@@ -74,21 +77,25 @@ class Word2VecTask : public Task {
   Word2VecTask(const Word2VecData& data, const Word2VecOptions& options);
 
   std::vector<TableSpec> tables() const override;
-  std::vector<std::vector<RowKind>> row_kinds() const override;
-  std::vector<SamplerSpec> samplers() const override;
-  MergePlan merge_plan() const override;
+  std::vector<std::vector<RowKind>> row_kinds() const override;  // says that rows stand for words
+  std::vector<SamplerSpec> samplers() const override;  // the distribution of the negatives
+  MergePlan merge_plan() const override;  // how nodes combine their updates in local SGD
+  // A worker must know its next block in advance, to prefetch that block's rows.
   bool looks_ahead() const override { return true; }
-  // Depends on Word2VecOptions::workers, not on the argument.
+  // Divides the text into blocks. The result depends on Word2VecOptions::workers, not on the
+  // argument.
   BlockPlan plan(uint32_t workers) const override;
 
-  // Each word of the text counts as an example, even if subsampling skips it. The loss is the sum
-  // over all pairs of words. Throws Error if it is no longer finite.
+  // Trains on one block. Each word of the text counts as an example, even if subsampling skips it.
+  // The loss is the sum over all pairs of words. Throws Error if it is no longer finite.
   LossSum train(const Work& work, Parameters& params) const override;
 
-  // An evaluation is divided into parts, which the workers share out. The metrics analogy, semantic
-  // and syntactic are the shares of analogies answered correctly. A rank correlation for each
-  // similarity set follows. held_out_loss is the training loss on held-out sentences. Metrics
-  // without questions or sentences are left out.
+  // An evaluation is divided into parts, which are distributed among the workers. Each part adds to
+  // metric_sums() sums, from which metrics() computes the results. The metrics analogy, semantic
+  // and syntactic are the shares of correct answers among all, the semantic and the syntactic
+  // analogies. For each data set of word similarities, the rank correlation with its scores
+  // follows. held_out_loss is the training loss on held-out sentences. Metrics without questions or
+  // sentences are left out.
   uint32_t evaluation_parts() const override {
     return evaluation_.parts() + (held_out_ ? held_out_->parts() : 0);
   }

@@ -1,5 +1,6 @@
-// The communication graph of the workers 0 .. n-1, which says who may average with whom, together
-// with its distances, spanning trees and mixing weights.
+// The communication graph of the workers 0 .. n-1, which says who may average their copies of the
+// model with whom. This header also computes distances, spanning trees and the weights of these
+// averages (*mixing* weights).
 //
 // All functions are deterministic, so the nodes compute the same results without communicating.
 #pragma once
@@ -66,15 +67,16 @@ struct MixRow {
 // the rest. The matrix is symmetric and doubly stochastic, and own > 0.
 MixRow metropolis_row(const Graph& graph, uint32_t worker);
 
-// The weights for a round in which only the edges with used[i] != 0 take part. The worker keeps the
-// weight of an unused edge. The matrix stays symmetric and doubly stochastic if both ends of each
-// edge agree on its use. Degrees are those of the whole graph, so a worker need not know which
-// other edges are used.
+// The weights for a round of averaging in which the edge to the i-th neighbour takes part only if
+// used[i] != 0. The worker keeps the weight of an unused edge. The matrix stays symmetric and
+// doubly stochastic if both ends of each edge agree on its use. Degrees are those of the whole
+// graph, so a worker need not know which other edges are used.
 MixRow metropolis_row(const Graph& graph, uint32_t worker, std::span<const uint8_t> used);
 
-// The largest factor by which a round of Metropolis mixing multiplies the distance from the mean,
-// that is, the magnitude of the second largest eigenvalue. Power iteration approaches it from
-// below, to about three digits. It is 0 for one worker, and below 1 if the graph is connected.
+// The largest factor by which a round of averaging with Metropolis weights multiplies the distance
+// of the workers' copies from their mean, that is, the magnitude of the mixing matrix's second
+// largest eigenvalue. Power iteration approaches it from below, to about three digits. It is 0 for
+// one worker, and below 1 if the graph is connected.
 double contraction_of(const Graph& graph);
 
 }  // namespace hemiola

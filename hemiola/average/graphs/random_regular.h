@@ -1,4 +1,5 @@
-// Random regular graphs, in which averaging converges fast although each worker has few neighbours.
+// Random regular graphs that say which workers average their copies of the model with each other.
+// In such a graph the copies approach their mean fast, although each worker has few neighbours.
 #pragma once
 
 #include "hemiola/average/graphs/graph.h"
@@ -7,8 +8,8 @@ namespace hemiola {
 
 // A random connected graph of n workers, each with `degree` neighbours. It is made from a fixed
 // regular graph by swapping the ends of random pairs of edges many times. If n * degree is odd, one
-// worker has a neighbour fewer; if n <= degree + 1, the graph is complete. REQUIRES: n > 0, degree
-// >= 2.
+// worker has a neighbour fewer; if n <= degree + 1, the graph is complete.
+// REQUIRES: n > 0, degree >= 2.
 Graph random_regular(uint32_t n, uint32_t degree, uint64_t seed);
 
 }  // namespace hemiola

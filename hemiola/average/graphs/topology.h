@@ -13,16 +13,17 @@
 
 namespace hemiola {
 
-// A setting as the user writes it: ring, torus, exponential, one-peer, random(4), complete, star,
-// tree, expander(4), file(PATH). The number in parentheses is the degree: how many neighbours each
-// worker has. Below, n is the number of workers and i is one of them.
+// The parsed value of the setting, which the user writes as one of ring, torus, exponential,
+// one-peer, random(4), complete, star, tree, expander(4), file(PATH). The number in parentheses is
+// the degree: how many neighbours each worker has. Below, n is the number of workers and i is one
+// of them.
 struct Topology {
   enum class Kind : uint8_t {
     ring,
-    torus,        // as square as n allows; a ring when n is prime
-    exponential,  // directed: to i + 1, i + 2, i + 4, ...
-    one_peer,     // directed: in round t only to i + 2^(t mod ceil(log2 n))
-    random,       // random regular, the same in all rounds
+    torus,        // a 2D grid that wraps around, as square as n allows; a ring when n is prime
+    exponential,  // directed: i sends to i + 1, i + 2, i + 4, ... (mod n)
+    one_peer,     // directed: in round t, i sends only to i + 2^(t mod ceil(log2 n))
+    random,       // a random regular graph, the same in all rounds
     complete,
     star,      // worker 0 in the middle
     tree,      // binary, worker 0 at the root
@@ -35,15 +36,16 @@ struct Topology {
   std::string path;         // for file
   std::vector<Edge> edges;  // for file: the result of parse_edges
 
-  std::string text() const;
+  std::string text() const;  // as the user would write it
   bool directed() const { return kind == Kind::exponential || kind == Kind::one_peer; }
 };
 
-// Throws an Error that lists the valid topologies. For file(PATH) it does not read the file.
+// If `text` is invalid, throws an Error that lists the valid topologies. For file(PATH) it does not
+// read the file.
 Topology parse_topology(std::string_view text);
 
 // Parses a list of edges, with two worker numbers on each line. Blank lines and text after # are
-// ignored. Throws an Error with `name` and the number of the invalid line.
+// ignored. Throws an Error with `name`, the name of the file, and the number of the invalid line.
 std::vector<Edge> parse_edges(std::string_view text, std::string_view name);
 
 // The graph of one round, of n workers. It is connected, except under one-peer, where only the
@@ -51,7 +53,7 @@ std::vector<Edge> parse_edges(std::string_view text, std::string_view name);
 // Throws Error if the edges of a file do not fit n workers or leave one out. REQUIRES: n > 0.
 Graph graph_of(const Topology& topology, uint32_t n, uint64_t round, uint64_t seed);
 
-// After how many rounds the graphs repeat: 1, and ceil(log2 n) for one-peer.
+// After how many rounds the graphs repeat: ceil(log2 n) for one-peer, and 1 for all others.
 uint32_t period_of(const Topology& topology, uint32_t n);
 
 // The union of the graphs of all rounds, which is connected.

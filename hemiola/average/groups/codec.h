@@ -1,17 +1,21 @@
-// Compression of the messages of the scheme `groups` (groups.h), in which workers average their
-// copies of the model within small groups, and the groups average with each other.
+// Compression of the messages of the synchronisation method `groups` (groups.h), in which workers
+// average their copies of the model within small groups, and the groups average with each other. A
+// *codec* is a method of lossy compression, such as quantisation.
 //
-// The model is cut into *blocks*. Each member of a group averages one, as its *owner*, and returns
-// corrections (*deltas*) to the others. A member sends the owner of a block the difference from
-// what the owner already knows of that block. Both ends keep the decoded sum, as in
-// schemes/link_copies.h, so the codec's error is part of the next difference. The owner returns
-// encoded deltas, and chooses its own delta so that all add up to zero. The sum over the group is
-// therefore preserved whatever the codec drops. The deltas have no error feedback, so the scheme
-// accepts only precise codecs (require_codec_fits()).
+// The model is cut into *blocks*, which are contiguous ranges of its parameters. Each member of a
+// group averages one block, as its *owner*, and returns to each other member a *delta*, the change
+// that takes that member's values to the mean. A member sends the owner of a block the difference
+// from what the owner already knows of that block. Both ends keep track of what the owner knows by
+// adding up the decoded differences, as in schemes/link_copies.h, so the codec's error is part of
+// the next difference. The owner returns encoded deltas, and chooses its own delta so that all add
+// up to zero. The sum over the group is therefore preserved whatever the codec drops. What the
+// codec drops from a delta is not added to a later delta, so `groups` accepts only codecs with
+// small errors, namely bf16 and quantisation to 8 or 4 bits (require_codec_fits()).
 //
 // When two groups average with each other (a *trade*), the difference between the two groups' means
-// goes to all members of both. Each range of values has an owner in either group, and these two
-// encode the difference with the same random numbers, so both groups apply the same difference.
+// goes to all members of both. Each range of values has one owner in each of the two groups, and
+// these two encode the difference with the same random numbers, so both groups apply the same
+// difference.
 #pragma once
 
 #include <map>
@@ -32,12 +36,13 @@ class GroupCodec {
 
   using Message = std::vector<std::byte>;
 
-  // `of` is a chunk of a block. Encodes its values for a worker of another node.
+  // Encodes `values` for their owner `to`, a worker of another node. `of` is their range in the
+  // model, which is one *chunk* (a piece that fits into a message) of a block.
   Message encode_block(WorkerId to, const Block& of, std::span<const float> values);
-  // Decodes a message and returns the sender's block as floats. Throws std::runtime_error if the
-  // message is invalid.
+  // Decodes a message and returns the sender's values in the range `of`, as the bytes of floats.
+  // Throws std::runtime_error if the message is invalid.
   Bytes decode_block(WorkerId from, const Block& of, std::span<const std::byte> message);
-  // Forgets the decoded sums of earlier messages. Called when the group has changed.
+  // Forgets the sums of the decoded differences. Called when the group has changed.
   void forget();
 
   // Encodes x, and replaces it by what the message decodes to.
@@ -52,8 +57,8 @@ class GroupCodec {
   }
 
  private:
-  // The decoded sums for one peer, by chunk of the model. Most chunks never travel between the two
-  // workers, and stay empty.
+  // The sums of the decoded differences for one other worker, by chunk of the model. Most chunks
+  // never travel between the two workers, and stay empty.
   using Known = std::vector<std::vector<float>>;
 
   // Calls f(known values, offset in `range`, count) for each contiguous part of the range.

@@ -1,12 +1,17 @@
-// The controller of a worker group (groups.h), which coordinates the averaging of the members'
-// copies of the model but never sees their values. A member is *ready* when it has finished a
-// training step, which it announces with the message `member_ready`.
+// The workers of a job are divided into small groups, whose *members* average their copies of the
+// model (groups.h). The controller of a group runs on its first member. It coordinates the
+// averaging, but never sees the model's values. A member is *ready* when it has finished a training
+// step, which it announces with the message `member_ready`. With the same message it can report
+// that it is *idle*, which means that it has run out of data in the current pass over the data.
 //
-// In a *round* the members average with each other, and in a *trade* two groups do. Either ends
-// with each participant adding a correction, its *delta*, to its copy of the model. The controller
-// decides when a round begins, who takes part, and with which other group to trade. It also finds
-// out when one is over: members send `done` when they have added all deltas, the controller answers
-// `close` when all have, and they confirm that with `ended`.
+// In a *round* the ready and the idle members average with each other. Each of them computes and
+// keeps one slice of the mean, and is called that slice's *owner*. In a *trade* two groups average
+// their latest means. Either ends with each participant adding corrections, its *deltas* (one per
+// slice), to its copy of the model. The controller decides when a round begins, who takes part, and
+// with which other group to trade. It also finds out when a round or trade is over: members send
+// `done` when they have added all deltas, the controller answers `close` when all have, and they
+// confirm that with `ended`. A group is *drained* when no round or trade is in progress and all
+// have been confirmed.
 #pragma once
 
 #include <optional>
@@ -22,10 +27,13 @@ namespace hemiola {
 struct GroupSettings {
   // How many members must be ready for a round to begin.
   uint32_t enough = 1;
-  uint32_t trade_every = 1;  // in rounds; 0: never
-  Duration patience{};       // after this time two ready members suffice; 0: no timeout
+  uint32_t trade_every = 1;  // the number of rounds between proposals of a trade; 0: never
+  // Once a ready member has waited this long, two ready members suffice. 0 means no timeout.
+  Duration patience{};
   uint64_t seed = 1;
-  bool model_to_all = false;  // a bug for tests: members that were not ready get the model too
+  // A deliberate defect, which tests must detect: members that were not ready get the result of a
+  // round too.
+  bool model_to_all = false;
 };
 
 class GroupController {
@@ -33,24 +41,25 @@ class GroupController {
   // What the controller knows of one member.
   struct MemberState {
     WorkerId worker;
-    uint32_t sequence = 0;    // the number of its last member_ready
+    uint32_t sequence = 0;    // the sequence number of its last member_ready
     bool ready = false;       // waits for a round
     bool idle = false;        // has no work left in pass `pass` over the data
     uint32_t pass = 0;        // the pass that its last message named
-    uint32_t drained = 0;     // the last `sequence` answered with "no round or trade is open"
+    uint32_t drained = 0;     // its `sequence` when it was last told that the group is drained
     bool was_ready = false;   // when the last round began
-    bool has_deltas = false;  // in the current round
-    uint32_t round = 0;       // the last one it took part in
+    bool has_deltas = false;  // it has sent `done` in the current round
+    uint32_t round = 0;       // the last round that it took part in
     uint32_t taken = 0;       // the last round for which it has sent `ended`
     // In the current trade: whether it has sent `done`, and whether it has sent `ended`.
     bool has_trade = false, took_trade = false;
     Instant ready_since;
     std::optional<Instant> released;  // when it was allowed to begin its current step
     Duration computed;                // the total duration of the steps counted in `steps`
-    uint32_t steps = 0;
+    uint32_t steps = 0;               // how many of its steps have been timed
   };
 
-  // `plan` assigns the job's workers to groups, and `group` is the number of this one.
+  // `sender` sends the controller's messages. `plan` assigns the job's workers to groups, and
+  // `group` is the number of this one.
   GroupController(GroupSender& sender, WorkerId self, GroupSettings settings, const GroupPlan& plan,
                   uint32_t group);
 
@@ -80,19 +89,22 @@ class GroupController {
     std::vector<WorkerId> taken;  // the participants, in ascending order
     size_t left = 0;              // members that lack deltas
     uint32_t trades = 0;          // the number of trades begun before this round
-    bool in_trade = false;        // a trade was running
+    bool in_trade = false;        // a trade was running when this round began
   };
-  // `wanted` means that the other group has proposed a trade, but this one has no mean yet.
+  // `proposed`: this group waits for the answer to its proposal. `wanted`: the other group has
+  // proposed a trade, but this one has no mean yet. `running`: deltas are being computed and added.
+  // `closed`: the controller has sent `close`, and waits for the confirmations.
   enum class TradeStage : uint8_t { proposed, wanted, running, closed };
   struct Trade {
     TradeStage stage{};
-    uint32_t by = 0;  // the group that began it
-    uint32_t id = 0;
+    uint32_t by = 0;     // the group that began it
+    uint32_t id = 0;     // its number among that group's proposals
     uint32_t other = 0;  // the other group's number
     uint32_t other_size = 0;
     std::vector<WorkerId> other_owners;  // its members that each hold a slice of its mean
     size_t left = 0;  // members that lack deltas; once closed, that have not sent `ended`
-    // Its `done` or `close`, and its `ended`, have come.
+    // Whether the other group's controller has sent `done` or `close`, and whether it has sent
+    // `ended`.
     bool other_ready = false, other_ended = false;
   };
   // The result of a round. Each of the `owners` holds one slice of it.
@@ -106,7 +118,8 @@ class GroupController {
   MemberState* find(WorkerId worker);
   bool is_idle(const MemberState& member) const { return member.idle && member.pass == pass_; }
   bool running() const { return trade_ && trade_->stage >= TradeStage::running; }
-  // The header of a message about the round or trade `id`, which the group `by` has begun.
+  // The header of a message about the round or trade `id`, which the group `by` has begun. `work`
+  // says whether it is a round or a trade.
   GroupHead head_of(GroupWork work, uint32_t by, uint32_t id) const;
   void send(Kind kind, GroupHead head, WorkerId to, std::span<const std::byte> tail = {});
 
@@ -117,7 +130,8 @@ class GroupController {
   void on_other(const GroupMessage& message, Instant now);
   std::vector<uint32_t> available_members() const;  // indexes of the ready and the idle ones
   GroupState state(Instant now) const;
-  // Begins a round if the group need not wait for further members.
+  // Begins a round if the group need not wait for further members. "Close" here means to fix the
+  // set of participants, and is unrelated to the message `close`.
   void try_close(Instant now);
   void begin_round();
   void end_round(Instant now);
@@ -138,10 +152,12 @@ class GroupController {
   const GroupPlan plan_;
   const uint32_t group_;
   std::vector<MemberState> members_;
-  GroupMeetings meetings_;  // which members have averaged together, to detect a split of the group
-  uint32_t pass_ = 0;       // the latest; members that were idle in an earlier one work again
+  // Tracks which members have averaged together, to detect subsets of the group that never average
+  // with each other.
+  GroupMeetings meetings_;
+  uint32_t pass_ = 0;  // the latest pass; members that were idle in an earlier one work again
   uint32_t round_ = 0;
-  uint32_t rounds_ = 0;  // since the last trade
+  uint32_t rounds_ = 0;  // the number of rounds since the last trade
   uint32_t proposals_ = 0;
   uint32_t trades_ = 0;  // begun
   bool frozen_ = false;

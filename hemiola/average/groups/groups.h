@@ -14,22 +14,22 @@
 // training data. Each participant owns one block. The others send it their values of that block, it
 // computes the mean, and it returns to each sender a delta: the mean minus what that sender sent.
 // The participants add the deltas to their values, and continue when all of them have. The values
-// of a late member are not touched.
+// of a member that was not ready in time are not touched.
 //
 // An exchange between two groups, called a *trade*, for which nobody waits. Each group's latest
 // mean is still spread over the owners of its blocks, and the two groups may have cut it
 // differently. So each owner exchanges values with those owners in the other group whose blocks
 // overlap its own. It computes the mean of both groups, weighted by their sizes, and sends the
 // members of its own group the delta from their group's mean to this joint mean. All values travel
-// in chunks, which member.h describes.
+// in chunks, which are pieces of limited size (member.h).
 //
 // The deltas of a round or a trade add up to zero over the workers that apply them, whatever else
 // has changed the values meanwhile. The mean over all workers is therefore preserved.
 //
 // Regrouping by speed. Controllers report their members' step times to worker 0, which sends them a
-// new *plan* (an assignment of workers to groups) if that promises enough gain. A controller lets
-// its members change groups once nothing is in flight in its group. Messages that belong to an
-// older plan are ignored.
+// new *plan* (an assignment of workers to groups) if that promises to make the job sufficiently
+// faster. A controller lets its members change groups once nothing is in flight in its group.
+// Messages that belong to an older plan are ignored.
 #pragma once
 
 #include <memory>
@@ -44,6 +44,8 @@
 namespace hemiola {
 
 // Runs the scheme for the workers of one node, whose copies of the model are in `replica_group`.
+// The node calls the methods of Strategy when something happens, such as the end of a worker's step
+// (stepped()). They add their messages and timers to `out`.
 class GroupRounds final : public Strategy {
  public:
   explicit GroupRounds(ReplicaGroup& replica_group);
@@ -51,13 +53,14 @@ class GroupRounds final : public Strategy {
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
   // A worker is *idle* when it has no steps left in this pass over the data.
   void became_idle(WorkerId worker, Instant now, Outbox& out) override;
-  void all_idle() override { ++pass_; }
+  void all_idle() override { ++pass_; }  // all workers of the job are idle; a new pass begins
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
   void on_timer(uint64_t tag, Instant now, Outbox& out) override;
   // Whether nothing that this idle worker or its group has begun is still in flight.
   bool exchanges_complete(WorkerId worker) const override {
     return local_worker(worker).member.exchanges_complete();
   }
+  // Whom the worker waits for, as words for a message to the user.
   std::string waits_for(WorkerId worker) const override;
 
   WorkerId first() const { return replica_group_.local()[0]; }  // this node's first worker
@@ -96,12 +99,12 @@ class GroupRounds final : public Strategy {
   // Adopts a new plan, and handles the messages that have waited for it.
   void enter(LocalWorker& s, GroupPlan plan, Instant now, Outbox& out);
 
-  // The codec and its buffers, if values are sent compressed; otherwise nullptr.
+  // The compression method and its buffers, if values are sent compressed; otherwise nullptr.
   const std::unique_ptr<LinkBasis> basis_;
   GroupSender sender_;
   std::vector<LocalWorker> workers_;   // of the local workers
   std::optional<GroupSpeeds> speeds_;  // only on worker 0's node: the reported step times
-  uint32_t pass_ = 0;
+  uint32_t pass_ = 0;                  // how many passes over the data have ended
   uint64_t stale_ = 0;
 };
 

@@ -1,19 +1,24 @@
 // One worker's part in averaging within its group (a *round*) and with another group (a *trade*).
-// This is the scheme `groups` (groups.h), in which each worker trains its own copy of the model.
+// This is the synchronisation scheme `groups` (groups.h), in which each worker trains its own copy
+// of the model.
 //
-// The model's values are cut into *blocks*, and each participant owns one. A member sends the
-// blocks of its values to their owners, averages the block that it owns, and adds the *deltas*
-// (corrections towards the mean) that the owners return. The *controller* is the worker that
-// coordinates the group, and a *plan* is an assignment of workers to groups.
+// The model's values are cut into *blocks*, and each member that takes part in a round owns one. A
+// member sends the blocks of its values to their owners, averages the block that it owns, and adds
+// the *deltas* (corrections towards the mean) that the owners return. The *controller* is the
+// worker that coordinates the group, and a *plan* is an assignment of workers to groups, which may
+// be replaced during training. In a trade, two groups average the means of their last rounds.
 //
 // Everything travels in chunks, so that no buffer grows with the model. A *segment* is a range of
 // values whose chunks follow each other: a block in a round, and in a trade the overlap of a block
 // of each group. A member adds the delta of a chunk as soon as it arrives, which is possible
-// because deltas add up to zero in whatever order they are applied.
+// because the deltas of all members add up to zero, so the overall mean is preserved in whatever
+// order they are applied. A *window* is the fixed number of chunks that may be sent without an
+// answer.
 //
 // - In a round, a member sends an owner one window of chunks, and another chunk for each delta.
 // - In a trade, an owner sends the other group one window of its mean, and another chunk whenever
-//   all members of its own group have answered a delta with `chunk_taken`.
+//   all members of its own group have confirmed, with the message `chunk_taken`, that they have
+//   added a delta.
 #pragma once
 
 #include <deque>
@@ -32,25 +37,29 @@ namespace hemiola {
 
 class GroupMember {
  public:
-  // A special value for the sequence number of a report, used only for a test's deliberate defect.
-  // It marks a member whose values are overwritten by the mean.
+  // A member numbers its reports to the controller (report_ready()) with a *sequence number*. This
+  // special value of it marks a member whose values are overwritten by the mean, to which it has
+  // not contributed. That is a deliberate defect, which a test enables to show that it is detected.
   static constexpr uint32_t kTakesAll = UINT32_MAX;
 
-  // `replica_group` gives access to the workers' copies of the model. `basis` holds the codec and
-  // its buffers. It must outlive this object, or be nullptr if values are not compressed.
+  // `replica_group` gives access to the workers' copies of the model. `sender` sends messages, and
+  // `self` is this worker. `basis` holds the codec, which compresses values, and its buffers. It
+  // must outlive this object, or be nullptr if values are not compressed.
   GroupMember(ReplicaGroup& replica_group, GroupSender& sender, WorkerId self,
               std::shared_ptr<const GroupPlan> plan, LinkBasis* basis);
 
   // Reports to the controller that the worker has finished a step, or, if `idle` is set, all its
-  // work in this pass over the data.
+  // work in the pass over the data that has the number `pass`.
   void report_ready(bool idle, uint32_t pass);
   // Joins its group in the next plan and repeats its last report to the new controller.
   // REQUIRES: nothing is in flight.
   void enter(std::shared_ptr<const GroupPlan> plan);
-  // Throws std::runtime_error for an invalid message. REQUIRES: it belongs to this plan.
+  // Throws std::runtime_error for an invalid message. REQUIRES: the message was sent under this
+  // member's current plan.
   void on_message(const GroupMessage& message, Outbox& out);
 
-  // Nothing that the worker or its group began is in flight. REQUIRES: it is idle.
+  // Whether all rounds and trades that the worker or its group began are over. REQUIRES: the worker
+  // has reported that it is idle.
   bool exchanges_complete() const { return drained_ == last_report_.sequence; }
   const GroupPlan& plan() const { return *plan_; }
   uint32_t group() const { return group_; }
@@ -69,37 +78,37 @@ class GroupMember {
     uint32_t chunks = 0;
     uint32_t sent = 0;   // chunks of this worker's values, or in a trade of its mean
     uint32_t added = 0;  // chunks whose delta this worker has added
-    // Only for the owner in a trade: the chunks that the other group has sent, and by member of
-    // this group, those that it has taken.
+    // Only for the owner in a trade: how many chunks the other group has sent, and for each member
+    // of this group, how many deltas it has confirmed with `chunk_taken`.
     uint32_t received = 0;
     std::vector<uint32_t> taken;
   };
 
   // A round or a trade in progress.
   struct Work {
-    GroupHead head;  // of the controller's announcement
+    GroupHead head;  // the header of the message in which the controller announced the work
     bool announced = false;
-    std::vector<GroupMessage> early;  // came before the controller announced the work
+    std::vector<GroupMessage> early;  // messages that came before the announcement
     std::vector<WorkerId> owners;     // of the blocks, in this group
-    uint32_t index = kNobody;         // of this worker among them
+    uint32_t index = kNobody;         // of this worker in `owners`; kNobody if it is not there
     std::vector<Segment> segments;    // in a round, one for each owner; some may be empty
-    size_t deltas_left = 0;           // chunks
+    size_t deltas_left = 0;           // the number of chunks whose delta is still to be added
     std::vector<float> mean;          // of this worker's block; only if it may be traded
     // Only in a round:
     uint32_t sequence = 0;  // of this worker's report when the round began
     // By participant: its chunks of this worker's block that have not been averaged yet.
     std::vector<std::deque<Bytes>> parts;
-    std::vector<WorkerId> overwritten;  // only for a test's deliberate defect
+    std::vector<WorkerId> overwritten;  // the members that are marked with kTakesAll
     // Only in a trade:
-    double weight = 0;      // of the other group
+    double weight = 0;      // of the other group's mean: its fraction of both groups' members
     bool is_lower = false;  // this group has the lower number
   };
 
   // This worker's block of the mean of the last round, which is kept for a trade.
   struct Mean {
     uint32_t round = 0;
-    uint32_t index = 0;
-    size_t owners = 0;
+    uint32_t index = 0;  // of the block
+    size_t owners = 0;   // the number of blocks in that round
     std::vector<float> values;
   };
 
@@ -114,7 +123,7 @@ class GroupMember {
   std::span<const float> mean_of(const Work& work, const Block& range) const;
   // The header of a message of this worker about the work.
   GroupHead head_to(WorkerId to, const Work& work, uint32_t segment = 0, uint32_t chunk = 0) const;
-  // Whether messages from and to worker `peer` are encoded.
+  // Whether messages from and to worker `peer` are compressed. Within a node they are not.
   bool encoded(WorkerId peer) const { return codec_ && !replica_group_.here(peer); }
   void send_report();
 
@@ -124,7 +133,7 @@ class GroupMember {
   void on_delta(Work& work, const GroupMessage& message);
   // Records that the segment's next delta has been added to the values.
   void count_delta(Work& work, Segment& segment);
-  // The controller has closed the work.
+  // Handles the controller's message that all members have added all deltas of the work.
   void end(Work work, const GroupMessage& message, Outbox& out);
 
   void begin_round(Work& work, const GroupMessage& message);

@@ -2,10 +2,13 @@
 // scheme each worker trains its own copy of the model, and the workers average their copies in
 // groups.
 //
-// Members of a group average by cutting the model into *blocks*. The member that owns a block
-// computes its mean, and sends each participant a *delta*, the correction that leads to that mean.
-// The group's *controller* coordinates this. A *plan* is a numbered assignment of workers to
-// groups, and a *tail* is the payload that follows a message's header.
+// Members of a group average by cutting the model's parameters into slices, called *blocks*. The
+// member that owns a block computes its mean, and sends each participant a *delta*, the correction
+// that leads to that mean. The group's first worker, its *controller*, coordinates this. Values
+// travel in *chunks* of bounded size. A *segment* is the range of values that is cut into chunks: a
+// block, or between two groups the overlap of a block of each. A *plan* is a numbered assignment of
+// workers to groups, which worker 0 may replace according to the workers' speeds, and a *tail* is
+// the payload that follows a message's header.
 #pragma once
 
 #include <span>
@@ -27,11 +30,12 @@ enum class GroupWork : uint32_t {
 // Between the members and the controller of a group:
 //   member_ready  to the controller: a ReadyTail
 //   begin_round   to members: a round begins; a Participant for each member in it
-//   trade         to members: a TradeTail, then the owners of blocks in this and the other group
+//   trade         to members: a trade begins; a TradeTail, then both groups' owners of blocks
 //   done          to the controller: the member has added all deltas
 //   close         to members: all have done so
 //   ended         to the controller: the member has seen `close`
-//   drained       to an idle member: nothing is in flight; `id` is its sequence number
+//   drained       to a member without work left: nothing is in flight in the group; `id` is the
+//                 ReadyTail::sequence of that member's last member_ready
 //   regrouped     to members: the number of the new plan and the workers of all its groups
 //
 // Between members, each about one chunk of a segment (member.h):
@@ -41,7 +45,7 @@ enum class GroupWork : uint32_t {
 //   chunk_taken   to the owner, in a trade: the member has added the delta
 //
 // Between the controllers of two groups:
-//   propose, accept      the size of the group and the owners of the blocks of its mean
+//   propose, accept      offer or accept a trade; the group's size and the owners of its blocks
 //   busy                 the proposal is declined
 //   done, close, ended   as above, for a whole group
 //
@@ -51,9 +55,9 @@ enum class GroupWork : uint32_t {
 struct GroupHead {
   WorkerId from;
   WorkerId to;
-  uint32_t plan = 0;
+  uint32_t plan = 0;  // the number of the plan to which the message belongs
   GroupWork work{};
-  uint32_t group = 0;               // the one that began the work
+  uint32_t group = 0;               // the group that began the round or trade
   uint32_t id = 0;                  // the number of the round or trade, counted by that group
   uint32_t segment = 0, chunk = 0;  // only in messages between members
 };
@@ -61,10 +65,11 @@ struct GroupHead {
 // A member has finished a step or, if `idle` is not 0, all its work in this pass over the data.
 struct ReadyTail {
   uint32_t sequence = 0;  // counts a worker's member_ready messages
-  uint32_t pass = 0;      // the number of the pass
+  uint32_t pass = 0;      // the number of the pass over the data
   uint32_t idle = 0;
 };
 
+// A member that takes part in a round.
 struct Participant {
   WorkerId worker;
   uint32_t sequence = 0;  // of its last member_ready
@@ -72,11 +77,11 @@ struct Participant {
 
 // The sizes are the numbers of members of this group and of the other one.
 struct TradeTail {
-  uint32_t round = 0;  // whose mean is traded
+  uint32_t round = 0;  // the round whose mean is traded
   uint32_t own_size = 0, other_size = 0;
 };
 
-using GroupMessage = WorkerMessage<GroupHead>;
+using GroupMessage = WorkerMessage<GroupHead>;  // a parsed message: its type, header and tail
 
 // Sends and parses these messages. A Place says which worker runs on which node, and an Outbox
 // collects the messages that the event loop will send.
@@ -87,7 +92,7 @@ class GroupSender {
   // Everything that is sent until the next call goes to `out`.
   void open(Outbox& out) { out_ = &out; }
 
-  // `fill(std::byte*)` writes the tail.
+  // Sends a message of type `kind` with a tail of `bytes` bytes, which `fill(std::byte*)` writes.
   template <class Fill>
   void send(Kind kind, GroupHead head, size_t bytes, Fill&& fill) {
     MutableBytes body(sizeof head + bytes);

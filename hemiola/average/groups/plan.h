@@ -28,13 +28,13 @@ struct GroupPlan {
   friend bool operator==(const GroupPlan&, const GroupPlan&) = default;
 };
 
-// As few groups of about `members` as possible, whose sizes differ by at most one. Consecutive
-// workers share a group, so the workers of one node tend to stay together. REQUIRES: n > 0, members
-// > 0.
+// Divides n workers into as few groups of at most `members` as possible, with sizes that differ by
+// at most one. Consecutive workers share a group, so the workers of one node tend to stay together.
+// REQUIRES: n > 0, members > 0.
 GroupPlan first_plan(uint32_t n, uint32_t members);
 
 // A plan with the same group sizes in which workers of similar speed share a group. Ties are broken
-// at random. REQUIRES: `step_seconds` has an element for each worker.
+// at random. REQUIRES: `step_seconds` has the duration of a training step for each worker.
 GroupPlan plan_by_speed(const GroupPlan& before, std::span<const double> step_seconds,
                         uint64_t seed);
 
@@ -61,12 +61,13 @@ Regrouping decide_regrouping(const GroupPlan& plan, uint32_t enough,
 // What a controller knows of its group when it decides.
 struct GroupState {
   uint32_t members = 0;
-  uint32_t ready = 0;   // have ended a step and wait
-  uint32_t idle = 0;    // have no work left
+  uint32_t ready = 0;   // members that have finished a step and wait for a round
+  uint32_t idle = 0;    // members that have run out of training data in this epoch
   uint32_t enough = 0;  // how many members a round of averaging needs
-  // The members that are ready or idle have not averaged with the others for too long (meetings.h).
+  // The group has split: the members that are ready or idle have recently averaged only with each
+  // other, and the remaining members only among themselves (meetings.h).
   bool apart = false;
-  bool asked = false;       // another group waits for this one's mean
+  bool asked = false;       // another group waits for the mean of this group's models
   bool time_is_up = false;  // a ready member has waited too long
 };
 
@@ -79,8 +80,8 @@ struct CloseDecision {
 // take part in every round, but start one only when another group needs their mean.
 CloseDecision decide_close(const GroupState& state);
 
-// The group to trade with in this round, or `group` itself if there is none. Groups are paired at
-// random.
+// The group to trade with in this round, or `group` itself if there is none. `groups` is the number
+// of groups. Groups are paired at random.
 uint32_t trade_partner(uint32_t group, uint32_t groups, uint64_t round, uint64_t seed);
 
 // A contiguous range of the model's parameters.
@@ -91,8 +92,8 @@ struct Block {
   friend bool operator==(const Block&, const Block&) = default;
 };
 
-// Cuts `values` parameters into `parts` nearly equal ranges, and returns number `index`. Some are
-// empty if there are more parts than values.
+// Cuts `values` parameters into `parts` nearly equal ranges, and returns the one with this index.
+// Some are empty if there are more parts than values.
 Block block_of(size_t values, size_t index, size_t parts);
 Block overlap(const Block& a, const Block& b);
 

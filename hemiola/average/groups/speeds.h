@@ -14,22 +14,24 @@ namespace hemiola {
 
 struct StepTime {
   WorkerId worker;
-  float seconds = 0;  // of a step, without waiting; 0: unknown
+  float seconds = 0;  // the duration of a step, excluding time spent waiting; 0: unknown
 };
 
 class GroupSpeeds {
  public:
-  // `enough` is how many members of a group must have finished a step before the group averages.
+  // `plan` is the initial assignment of workers to groups. `enough` is how many members of a group
+  // must have finished a step before the group averages.
   GroupSpeeds(GroupPlan plan, uint32_t enough, uint64_t seed);
 
-  // Records the times of one group, unless they were measured under a different plan (assignment of
-  // workers to groups); the argument `plan` is that plan's number. Returns true if it has found a
-  // better plan, which plan() returns from then on; all speeds must then be measured again. Throws
-  // std::runtime_error for an unknown worker.
+  // Stores the step times of one group. Plans are numbered, and the argument `plan` is the number
+  // of the one under which the times were measured; they are ignored unless that is the current
+  // plan. Returns true if the times have led to a better plan, which plan() returns from then on;
+  // all speeds must then be measured again. Throws std::runtime_error for an unknown worker.
   bool report(uint32_t plan, std::span<const StepTime> times);
 
   const GroupPlan& plan() const { return plan_; }
-  const std::string& reason() const { return reason_; }  // of the last decision
+  // Explains in words why the workers were or were not regrouped at the last decision.
+  const std::string& reason() const { return reason_; }
 
  private:
   GroupPlan plan_;

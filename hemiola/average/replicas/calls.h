@@ -1,4 +1,7 @@
-// The calls that a worker makes to the averaging state machine (average/state_machine.h).
+// The requests (*calls*) that a worker makes to the state machine in its node's event loop that
+// averages the workers' copies of the model (average/state_machine.h). The *scheme* is the method
+// of averaging, such as local SGD or gossip, and an *exchange* is one act of averaging among some
+// or all workers.
 //
 // The worker is blocked during each call, so the event loop may use its replica (its copy of the
 // model) without a lock. Fields marked "in" are arguments, and those marked "out" are results.
@@ -25,7 +28,7 @@ struct AverageCall : Call {
 // The worker has finished a step. Completes when it may start the next one from its replica.
 struct StepCall : AverageCall {
   StepCall() : AverageCall(AverageOp::step) {}
-  uint64_t examples = 1;  // in
+  uint64_t examples = 1;  // in: the training examples that it has processed since its last StepCall
   // Out: how often exchanges with other workers changed this replica during the step.
   uint32_t delay = 0;
   // Out: the worker may process this many examples before it has to make the next StepCall.
@@ -38,25 +41,29 @@ struct IdleCall : AverageCall {
   IdleCall() : AverageCall(AverageOp::idle) {}
 };
 
-// Posted by all workers of the job after a pass. Completes when the exact mean of all replicas is
-// in ReplicaSet::mean() on every node; the replicas do not change. Under the scheme `merge`
-// (schemes/merging.h), the nodes instead combine their changes to all rows once more.
+// Posted by all workers of the job after a pass. Completes when every node has the exact mean of
+// all replicas, in ReplicaSet::mean(); the replicas do not change. Under the scheme `merge`
+// (schemes/merging.h), in which the nodes periodically combine their changes to the rows of the
+// model's matrices, they instead do so once more for all rows.
 //
-// Borrowed replicas (replica.h) are replaced by their mean, and the call has no other result than
-// `reasons`. No worker may take a step until the calls of all workers have completed.
+// A replica is *borrowed* if it lies in arrays of the user's training code, on which the scheme
+// works directly (replica.h). Such replicas are overwritten with their mean, and `reasons` is then
+// the only result that is set. No worker may take a step until the calls of all workers have
+// completed.
 struct MeanCall : AverageCall {
   MeanCall() : AverageCall(AverageOp::mean) {}
-  // In, for borrowed replicas: whether those of all workers are equal already, so that they need
-  // not be sent, and whether this worker's counts. That of a worker that has just joined does not.
-  // Only the first mean after a change of the set of nodes may leave a worker out.
+  // In, for borrowed replicas: those of all workers are equal already, so they need not be sent.
   bool are_equal = false;
+  // In, for borrowed replicas: whether this worker's replica counts in the mean. That of a worker
+  // that has just joined does not. Only the first mean after a change of the set of nodes may leave
+  // a worker out.
   bool has_model = true;
 
   double distance2 = 0;      // out: |this worker's replica - mean|^2
   double norm2 = 0;          // out: |mean|^2
   uint64_t fingerprint = 0;  // out: hash of this worker's replica
-  // Out, for the summary: how many exchanges on this node have ended for each reason, such as "the
-  // partner was free".
+  // Out, for the statistics at the end of training: how many exchanges on this node had each
+  // outcome, such as "the partner was free" (it accepted a request to average) under gossip.
   std::map<std::string, uint64_t> reasons;
 };
 

@@ -1,9 +1,11 @@
-// Delay-aware step sizes for the asynchronous schemes.
+// Delay-aware step sizes for training in which workers average their models asynchronously.
 //
-// Under the synchronisation schemes gossip, pushsum and groups, averaging with other workers
+// Under the synchronisation methods `gossip` (pairs of workers average), `pushsum` (workers send
+// weighted shares of their models to neighbours) and `groups` (small groups average), averaging
 // changes a worker's copy of the model while it computes a step, so the step is based on an
-// outdated model. The delay of a step is the number of such changes. A DelayRule other than `fixed`
-// gives steps with a long delay less weight:
+// outdated model. The delay of a step is the number of such changes. A DelayRule multiplies the
+// step's update by a weight. Under `fixed` the weight is always 1, and the other rules give steps
+// with a long delay less weight:
 //
 // - adaptive: the weight is inversely proportional to the delay, but at most 1. See Mishchenko,
 //   Bach, Even, Woodworth: Asynchronous SGD Beats Minibatch SGD Under Arbitrary Delays (NeurIPS
@@ -27,8 +29,8 @@ struct DelayRule {
   Kind kind = Kind::fixed;
   uint32_t oldest = 0;  // R of drop(R): a step with a longer delay is thrown away
 
-  // The weight, from 0 to 1, of a step that has missed `delay` changes. `expected`: how many a step
-  // misses if all workers are equally fast.
+  // The weight, from 0 to 1, of a step with this delay. `expected` is the delay that a step has if
+  // all workers are equally fast.
   float weight(uint32_t delay, double expected) const;
 
   std::string name() const;
@@ -58,7 +60,7 @@ class DelayHistogram {
   // gives the combined histogram.
   static constexpr size_t kPacked = kBuckets + 1;
   std::vector<double> pack() const;
-  static DelayHistogram unpack(std::span<const double> packed);  // REQUIRES: kPacked of them
+  static DelayHistogram unpack(std::span<const double> packed);  // REQUIRES: kPacked numbers
 
  private:
   std::array<uint64_t, kBuckets> buckets_{};

@@ -1,5 +1,7 @@
-// The headers of the messages with which workers average their copies of the model. The payload
-// that follows a header is described where it is sent.
+// The headers of the messages with which workers average their replicas (copies of the model). The
+// payload that follows a header is described where it is sent. The *scheme* is the job's method of
+// averaging, such as local SGD or gossip, and a *round* is one exchange under it. Long vectors are
+// sent in pieces, called *chunks*.
 #pragma once
 
 #include <stdexcept>
@@ -23,7 +25,7 @@ inline std::span<const float> floats_of(const Bytes& bytes) {
 // A message between the workers `head.from` and `head.to`.
 template <Packed Head>
 struct WorkerMessage {
-  Kind kind{};
+  Kind kind{};  // the type of the message
   Head head;
   Bytes tail;  // the payload after the header
 
@@ -57,8 +59,8 @@ Bytes with_floats(const Head& head, std::span<const float> floats) {
   });
 }
 
-// Kind::idle: the worker has no work left in this pass over the training data, and no exchange in
-// flight. kNoWorker stands for all workers.
+// Kind::idle: the worker has no work left in this pass over the training data, and all exchanges
+// that it began are complete. As `worker`, kNoWorker stands for all workers.
 struct IdleHead {
   uint32_t pass = 0;
   WorkerId worker;
@@ -66,22 +68,24 @@ struct IdleHead {
 
 // The all-reduces that can run at the same time.
 enum Lane : uint32_t {
-  kLaneOfRounds,         // the rounds of the scheme
-  kLaneOfMean,           // the exact mean after a pass
-  kLaneOfMeanAtStart,    // the mean after the set of nodes has changed
-  kLaneOfStatistics,     // these two accompany the exact mean of borrowed replicas
-  kLaneOfOuterMomentum,  // (schemes/mean_in_place.h)
+  kLaneOfRounds,       // the scheme's averaging during training
+  kLaneOfMean,         // the mean of all replicas after a pass over the data
+  kLaneOfMeanAtStart,  // the mean of all replicas after the set of nodes has changed
+  // The last two may run alongside kLaneOfMean if the replicas are kept in the arrays of the user's
+  // own program (schemes/mean_in_place.h).
+  kLaneOfStatistics,     // values that are not trained, such as batch normalisation's variances
+  kLaneOfOuterMomentum,  // the momentum of the optimiser that applies the mean change, as in DiLoCo
 };
 
 // Kind::chunk_part: in an all-reduce (schemes/reduction.h), a node's contribution to one chunk of
-// the vector, sent to the node that adds up that chunk (its owner). It has no floats if its weight
-// is 0.
+// the vector, sent to the node that adds up that chunk (its owner). The all-reduce computes a
+// weighted mean, and a contribution of weight 0 has no floats.
 // Kind::chunk_mean: the mean of the chunk, sent by its owner to all nodes.
 struct ChunkHead {
   uint32_t lane = 0;   // distinguishes concurrent all-reduces
   uint32_t round = 0;  // numbers the successive all-reduces of a lane
   uint32_t chunk = 0;
-  uint32_t worker = 0;  // under diloco, where each worker sends a part of its own
+  uint32_t worker = 0;  // the sender, under the scheme DiLoCo, where each worker sends a part
   double weight = 0;    // of the node in chunk_part, and of all nodes together in chunk_mean
 };
 
@@ -91,7 +95,9 @@ struct PeerHead {
   WorkerId from;
   WorkerId to;
   uint32_t round = 0;
-  uint32_t extra = 0;  // the chunk in a message with values; some others need a second number too
+  // In a message with model values, the number of the chunk. Some control messages use it for an
+  // argument of their own, such as a second round number.
+  uint32_t extra = 0;
 };
 using PeerMessage = WorkerMessage<PeerHead>;
 

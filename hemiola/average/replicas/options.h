@@ -1,5 +1,14 @@
-// The settings of a run under an averaging scheme, in which workers train their own copies of the
-// model and average them. All nodes must use the same settings.
+// The settings of a training run under an *averaging scheme*, a method of synchronisation in which
+// workers train their own copies of the model and average them. One such exchange is a *round*. All
+// nodes must use the same settings. rule.h lists the schemes, of which these occur below:
+//
+//   gossip          a worker proposes to average with one partner, which answers with its values
+//   pushsum         workers send shares of their values and of a weight (the *mass*) to neighbours
+//   backup workers  a worker averages with those of its neighbours that are ready in time
+//   groups          small groups average when enough members are ready; pairs of groups average too
+//   outer           local SGD in which a second (outer) optimiser applies the workers' mean change
+//   diloco          like outer, but nobody waits for slow workers or for the exchange
+//   merge           local SGD in which nodes combine changes to often used parameters more often
 #pragma once
 
 #include <algorithm>
@@ -24,22 +33,23 @@ enum class AverageSabotage : uint8_t {
   none,
   pull_only,       // gossip: only the worker that proposes takes the mean
   hold_and_wait,   // gossip: a worker that awaits an answer answers nobody
-  fastest_only,    // backup workers: each mixes with its fastest neighbour
-  restarted_mass,  // pushsum: the mass (the push-sum weight) is 1 again after every step
+  fastest_only,    // backup workers: each averages only with its fastest neighbour
+  restarted_mass,  // pushsum: the mass is reset to 1 after every step
   lost_shares,     // pushsum: some messages are thrown away
   bare_quotient,   // pushsum: a worker's model is its values / mass, however small its mass
   answers_twice,   // gossip: an answer that arrives twice is added twice
-  model_to_all,    // groups: a group's mean overwrites the values of late members too
+  model_to_all,    // groups: a group's mean also overwrites members that were not ready
   drops_progress,  // diloco: a round's result overwrites the steps made since the round began
 };
 
-// A model of any size is exchanged in chunks, of which only a window is in flight on a link, so
+// A model of any size is exchanged in chunks, of which at most `window` are in flight on a link, so
 // that the buffers do not grow with the model. Tests make both numbers small.
 struct Chunking {
-  size_t values = size_t{32} << 10;  // in a chunk
+  size_t values = size_t{32} << 10;  // the number of floats in a chunk
   uint32_t window = 16;              // chunks
 
-  // Of a vector with `size` values. Only the last chunk may be shorter than the others.
+  // The number of chunks of a vector with `size` values. Only the last chunk may be shorter than
+  // the others.
   uint32_t count(size_t size) const { return static_cast<uint32_t>((size + values - 1) / values); }
   template <class T>
   std::span<T> chunk_of(std::span<T> vector, uint32_t chunk) const {
@@ -53,10 +63,10 @@ struct AverageOptions {
   // The communication graph, such as "ring" or "random(4)", a random graph with 4 neighbours per
   // worker. Empty selects the scheme's default.
   std::string topology;
-  std::vector<Edge> edges;  // the parsed edges of topology file(PATH)
+  std::vector<Edge> edges;  // for the topology "file(PATH)": the edges listed in that file
   uint64_t seed = 1;
 
-  CodecRule codec;
+  CodecRule codec;  // how the values are compressed for sending
   Chunking chunking;
 
   // A comment that begins with the name of a scheme (rule.h) applies only to that scheme.
@@ -69,8 +79,10 @@ struct AverageOptions {
   // diloco: whether the changes of all workers have the same weight, instead of weights in
   // proportion to the examples that they have trained on.
   bool equal_weights = false;
-  // diloco: the share of a training that is done in exact steps before the local steps begin, and
-  // the most steps that this may be. It applies to programs that use hemiola/exact_steps.h.
+  // diloco: training begins with synchronous steps, in which all nodes sum their gradients, before
+  // the workers start to train separately. These are the share of all planned steps that are
+  // synchronous, and the limit on their number. They apply to training loops that are written with
+  // hemiola/exact_steps.h.
   double warm_start = 0.1;
   uint32_t warm_start_limit = 1000;
 
@@ -79,8 +91,8 @@ struct AverageOptions {
   // in rounds of averaging within a group.
   uint32_t group_trade_every = 1;
   uint32_t group_regroup_every = 16;
-  // groups: once a member has waited this long, two ready members are enough for a round. With 0
-  // there is no timeout, and no result depends on the time.
+  // groups: once a member has waited this long, two members that have ended their steps are enough
+  // for a round. With 0 there is no timeout, and no result depends on the time.
   double group_patience_seconds = 0;
 
   // How to weight a stale step, which is one during which averaging changed the worker's values.
@@ -92,9 +104,10 @@ struct AverageOptions {
   bool correct_participation = false;
   double correction_most = 4;
 
-  // Whether workers that have no work left in the epoch count in an exact mean. If they do not, and
-  // only one of n workers still trains, its steps have n times the usual weight. That harms a
-  // neural network, but helps rarely used rows.
+  // Whether workers that have no data left in the epoch still count when the mean of all workers is
+  // taken. If they do not, and only one of n workers still trains, its steps have n times the usual
+  // weight. That harms a neural network, but helps rarely updated parameters, such as the
+  // embeddings of rare words.
   bool idle_workers_count = false;
 
   // The scheme `merge`, in which the nodes periodically combine their changes (schemes/merging.h).
@@ -105,12 +118,13 @@ struct AverageOptions {
   AverageSabotage sabotage = AverageSabotage::none;
 };
 
-// Declares the settings of averaging. The scheme, the codec and the seed are declared by the
-// caller.
+// Registers these options in `s` as settings that the user can give by name. The caller registers
+// the scheme, the codec and the seed itself.
 void declare(Settings& s, AverageOptions& o);
 
-// The scheme diloco has its own defaults for the codec and the outer optimiser. `is_given` says
-// whether the user has written the setting with a key.
+// The scheme diloco has its own defaults for the codec and the outer optimiser. This applies them
+// to the settings that the user has not set. `is_given` says whether the user has set the setting
+// with a given name.
 void use_diloco_defaults(AverageOptions& o, const std::function<bool(std::string_view)>& is_given);
 
 }  // namespace hemiola

@@ -1,17 +1,20 @@
-// Replicas: the copies of the whole model that workers train under the averaging schemes.
+// Replicas: the copies of the whole model that workers train under the *averaging schemes*, which
+// are the synchronisation methods such as local SGD and gossip.
 //
-// A worker wants its rows padded and next to their optimiser state, whereas an exchange with other
-// workers wants one flat vector without either. A replica therefore has two representations. The
-// worker trains in its *rows*, and the averaging schemes read and change only its *values*.
-// collect_changes() and update_rows() convert between them. Where the two layouts are equal and
-// nobody changes the values during a step, they are the same memory and nothing is copied.
+// A model consists of tables (matrices of parameters). A worker wants their rows padded and next to
+// their optimiser state, whereas an exchange with other workers wants one flat vector without
+// either. A replica therefore has two representations. The worker trains in its *rows*, and the
+// averaging schemes read and change only its *values*. collect_changes() and update_rows() convert
+// between them. Where the two layouts are equal and nobody changes the values during a step, they
+// are the same memory and nothing is copied.
 //
-// The rows are either tables that the engine owns, or *borrowed* arrays of the user's program. The
-// program computes in borrowed rows whenever it is not in a call, also while the set of nodes
-// changes.
+// The rows are either in memory that Hemiola owns, or they are *borrowed*, which means that they
+// are arrays of the user's training program. The program may use borrowed rows whenever it is not
+// in a call to Hemiola, even while the set of nodes changes.
 //
-// Thread safety: the rows belong to the worker and everything else to the event loop.
-// collect_changes() and update_rows() are called while the worker is blocked in a call.
+// Thread safety: the rows belong to the worker and everything else to the node's event loop, which
+// runs the averaging. collect_changes() and update_rows() are called while the worker is blocked in
+// a call to Hemiola.
 #pragma once
 
 #include <cstdint>
@@ -26,8 +29,7 @@
 
 namespace hemiola {
 
-// Where each row of each table (matrix of parameters) is, both in a replica and in the flat vector
-// of values.
+// Where each row of each table is, both in a replica and in the flat vector of values.
 class ReplicaLayout {
  public:
   // With `whole_rows` the optimiser state is averaged too.
@@ -83,14 +85,16 @@ class ReplicaLayout {
 // The arrays in which one worker's program keeps its model.
 struct BorrowedMemory {
   std::vector<std::span<float>> parameters;  // the rows of its replica
-  // Values that are not trained, such as the running variance of batch normalisation. They are only
-  // part of the exact mean, because compression or momentum could make them invalid.
+  // Values that are not trained, such as the running variance of batch normalisation. They are
+  // averaged only when all workers compute their exact mean. The scheme's other exchanges leave
+  // them out, because compression or momentum could make them invalid.
   std::vector<std::span<float>> statistics;
 };
 
 class Replica {
  public:
-  // Under push-sum, the model is scale * values() + own * (the model of the last update_rows()).
+  // The scheme push-sum (gossip over one-way links) does not use values() directly as the model.
+  // Its model is scale * values() + own * (the model of the last update_rows()).
   struct Blend {
     float scale = 1, own = 0;
   };
@@ -116,15 +120,17 @@ class Replica {
   void collect_changes(float times = 1);
   // Sets the worker's model to values().
   void update_rows();
-  // Sets it to a blend, of which there is one for each chunk. REQUIRES: floating.
+  // Sets the worker's model to a blend. `chunking` cuts the values into chunks, and `blends` has
+  // the coefficients of each chunk. REQUIRES: floating.
   void update_rows(const Chunking& chunking, std::span<const Blend> blends);
-  // Sets values() to that same model. It does not touch the rows. REQUIRES: floating.
+  // Sets values() to the blend that update_rows() would compute from these arguments. It does not
+  // touch the rows. REQUIRES: floating.
   void rescale_values(const Chunking& chunking, std::span<const Blend> blends);
 
  private:
   // `contiguous` are the rows if they have the layout of the values, and otherwise nullptr.
   void allocate_values(size_t count, float* contiguous, bool floating);
-  // `to` is values() or the base.
+  // `to` is values() or `base_`.
   void write_blend(const Chunking& chunking, std::span<const Blend> blends, float* to);
   // As ReplicaLayout::for_each_run(), for the rows of this replica.
   template <class F>
@@ -145,7 +151,8 @@ class ReplicaSet {
   // `place` holds this node's number and the numbers of nodes and workers. Throws Error for a model
   // that cannot be replicated.
   ReplicaSet(std::vector<TableSpec> tables, Place place, AverageOptions options);
-  // `memory` has one entry for each worker of this node. Such a set has no layout() and no mean().
+  // `memory` has one entry for each worker of this node. These replicas are borrowed, and such a
+  // set has no layout() and no mean().
   ReplicaSet(std::vector<BorrowedMemory> memory, Place place, AverageOptions options);
 
   bool is_borrowed() const { return layout_.tables().empty(); }
@@ -171,16 +178,17 @@ class ReplicaSet {
   // Does nothing if the scheme does not need them.
   void set_common_start(std::span<const float> values);
 
-  // The momentum of the outer optimiser, with one float for each value. It is kept here so that it
-  // outlives a membership change. It is empty until a scheme that has momentum begins.
+  // The momentum of the outer optimiser, with which a scheme such as DiLoCo applies the workers'
+  // mean change. It has one float for each value. It is kept here so that it outlives a membership
+  // change. It is empty until a scheme that has momentum begins.
   std::vector<float>& momentum() { return momentum_; }
   void set_momentum(std::span<const float> values) {
     momentum_.assign(values.begin(), values.end());
   }
 
   bool here(WorkerId worker) const { return place_.node_of(worker) == place_.self; }
-  // Whether the workers of a node share one replica, as they do under the scheme `merge`
-  // (schemes/merging.h).
+  // Whether the workers of a node share one replica, as they do under the scheme `merge`, in which
+  // the nodes periodically combine their changes (schemes/merging.h).
   bool shared() const { return options_.rule.merges(); }
   Replica& of(WorkerId worker) const {
     return *replicas_[shared() ? 0 : worker.value - place_.first_worker().value];
@@ -195,7 +203,7 @@ class ReplicaSet {
   AverageOptions options_;
   ReplicaLayout layout_;
   std::vector<std::unique_ptr<Replica>> replicas_;
-  std::vector<float> common_start_;  // kept only where a codec needs it
+  std::vector<float> common_start_;  // kept only if compression needs it
   std::vector<float> momentum_;
   bool joined_running_job_ = false;
   bool lacks_model_ = false;
@@ -206,7 +214,7 @@ class ReplicaSet {
 uint64_t fingerprint_of(std::span<const float> values);
 
 // Whether the replicas are floating (see Replica): exchanges change a worker's values while it
-// computes, or its steps are weighted.
+// computes, or the scheme multiplies the changes of its steps by a factor.
 bool mixes_during_steps(const AverageOptions& options);
 
 }  // namespace hemiola

@@ -1,5 +1,5 @@
 // The averaging schemes as the setting `sync.scheme` names them, with their parameters. Under these
-// schemes the workers train their own copies of the model and average them.
+// schemes the workers train their own copies of the model (replicas) and average them.
 //
 // A scheme determines who averages with whom, when, and who waits for whom. Each is implemented by
 // a Strategy in average/schemes or average/groups.
@@ -15,31 +15,35 @@ struct AverageRule {
   enum class Kind : uint8_t {
     allreduce,  // the exact mean of all workers, after every step
     local,      // the same after every `every` steps; for every = 0 see merges()
-    outer,      // the same, then an outer optimiser steps along the mean change
+    outer,      // like local, but a second (outer) optimiser applies the mean change
     diloco,     // like outer, but nobody waits for a slow worker or for the exchange
-    groups,     // groups of `members` take their mean when `enough` of them are ready; groups
-                // average with each other asynchronously (Yan and Shao 2015)
+    groups,     // a group of `members` workers takes its mean when `enough` of them are ready;
+                // groups average with each other asynchronously (Yan and Shao 2015)
     gossip,     // two workers average when a step ends (AD-PSGD, Lian et al. 2018)
-    pushsum,    // fractions of the values and of a weight travel along a directed graph (SGP,
-                // Assran et al. 2019)
-    consensus,  // the weighted mean of all neighbours (D-PSGD, Lian et al. 2017)
-    backup,     // the same among the neighbours that are ready in time (cb-DyBW, Xiong et al. 2021)
+    pushsum,    // each worker sends fractions of its parameters and of a normalising scalar to
+                // its neighbours in a directed graph of the workers (SGP, Assran et al. 2019)
+    consensus,  // each worker takes the weighted mean with all its neighbours in a graph of the
+                // workers (D-PSGD, Lian et al. 2017)
+    backup,     // like consensus, but only with the neighbours that are ready in time; the
+                // setting calls it backup_workers (cb-DyBW, Xiong et al. 2021)
   };
 
   Kind kind = Kind::allreduce;
   uint32_t every = 1;    // local, outer, diloco, gossip: steps between two averages
   uint32_t members = 4;  // groups: the size of a group
   uint32_t enough = 4;   // groups: how many members must be ready
-  uint32_t late = 4;     // pushsum: how many steps a message may be behind
+  uint32_t late = 4;     // pushsum: how many steps a sender may lag before its receiver waits
 
-  // The scheme `merge`: nodes combine their changes several times per epoch (schemes/merging.h).
+  // Whether this is the scheme `merge`, under which the workers of a node share one replica, and
+  // the nodes combine their changes to it several times per epoch (schemes/merging.h).
   bool merges() const { return kind == Kind::local && every == 0; }
 
-  // Whether each round gives all replicas the same values, apart from steps that were made since.
+  // Whether each exchange gives all replicas the same values, apart from the training steps that
+  // workers have taken since.
   bool keeps_replicas_alike() const {
     return kind == Kind::allreduce || kind == Kind::local || has_outer_optimizer();
   }
-  // Such an optimiser has momentum, which must survive a change of the set of nodes.
+  // The outer optimiser has momentum, which must survive a change of the set of nodes.
   bool has_outer_optimizer() const { return kind == Kind::outer || kind == Kind::diloco; }
 
   std::string name() const;  // "allreduce", "local(8)", "groups(4, 3)", ...
@@ -47,10 +51,11 @@ struct AverageRule {
 };
 
 // Whether the text names an averaging scheme, ignoring its arguments. The other schemes, such as
-// bsp and ssp, are those of the parameter server.
+// bsp and ssp (bulk and stale synchronous parallel), use a parameter server instead.
 bool names_average(std::string_view scheme);
 
-// Throws Error that lists the schemes and says what is wrong.
+// Parses a text such as "local(8)". If it is invalid, throws an Error that says what is wrong and
+// lists the valid forms.
 AverageRule parse_average(std::string_view text);
 
 }  // namespace hemiola

@@ -1,19 +1,21 @@
-// The interface between the averaging state machine and the individual averaging schemes, such as
-// local SGD or gossip.
+// The interface between the individual *averaging schemes*, such as local SGD or gossip, and the
+// state machine that runs one of them in a node's event loop (AverageStateMachine).
 //
-// Each worker trains its own copy of the model (its *replica*), whose floats are its *values*. A
-// Strategy decides who averages with whom, when, and who waits for whom. Each node has one, which
-// acts for all workers of that node. It sees the workers through a ReplicaGroup, and it sends
-// messages between workers even if they are on the same node. It sends them by adding them to an
-// Outbox, which the event loop empties. Messages from one node to another arrive exactly once and
-// in order, also when connections break.
+// Each worker trains its own copy of the model (its *replica*), whose parameters, as one flat
+// vector of floats, are its *values*. They are exchanged in pieces called *chunks*. The worker
+// itself trains in its *rows*, which hold the same parameters as matrices, possibly in separate
+// memory. A Strategy decides who averages with whom, when, and who waits for whom. Each node has
+// one, which acts for all workers of that node. It sees the workers through a ReplicaGroup, and it
+// sends messages between workers even if they are on the same node. It sends them by adding them to
+// an Outbox, which the event loop empties. Messages from one node to another arrive exactly once
+// and in order, also when connections break.
 //
 // For each worker the calls alternate until the worker runs out of data:
 //
 //   Strategy::stepped()       the worker has finished a step and is blocked
 //   ReplicaGroup::release()   the strategy lets it continue, at once or after an exchange
 //   ...
-//   Strategy::became_idle()   the worker has no work left in this pass over the data
+//   Strategy::became_idle()   the worker is *idle*: out of data in this *pass* over the data
 //
 // A *round* is one exchange of values among some or all workers. An idle worker still takes part in
 // rounds, so that nobody waits for it. It never starts a round, so the rounds stop when all workers
@@ -53,8 +55,9 @@ class ReplicaGroup {
   // Values that all workers know: the initial ones, or the mean when the set of nodes last changed.
   std::span<const float> common_start() const { return replicas_.common_start(); }
 
-  // The momentum of the outer optimiser, which starts as zeros. It is averaged over all nodes when
-  // the membership (the set of nodes) changes.
+  // The momentum of the outer optimiser, with which some schemes apply the replicas' mean change to
+  // the model, as in DiLoCo. It starts as zeros. It is averaged over all nodes when the membership
+  // (the set of nodes) changes.
   std::span<float> momentum() {
     replicas_.momentum().resize(values());
     return replicas_.momentum();
@@ -74,7 +77,8 @@ class ReplicaGroup {
   // The number of examples in the step that has just ended.
   uint64_t examples(WorkerId worker) const { return state(worker).step->examples; }
 
-  // Lets the worker process this many examples before it reports its next step.
+  // Lets the worker process this many examples, in any number of steps, before it blocks for the
+  // next call of Strategy::stepped().
   void may_skip(WorkerId worker, uint64_t examples) { state(worker).step->may_skip = examples; }
 
   // Records that an exchange has changed the worker's values, which adds one to the delay of the
@@ -83,8 +87,9 @@ class ReplicaGroup {
   void others_changed(WorkerId worker) { ++state(worker).changes; }
 
   // Lets the worker start its next step from its values. Only push-sum passes `masses`; see
-  // Strategy::masses() and update_rows(). If the step's changes were not collected
-  // (Strategy::needs_values()), the worker continues with what it has trained.
+  // Strategy::masses() and update_rows(). If the step's changes were not *collected*, that is,
+  // transferred from the worker's rows to its values (Strategy::needs_values()), the worker
+  // continues with its rows as they are.
   // REQUIRES: waits(worker).
   void release(WorkerId worker, Outbox& out, std::span<const double> masses = {});
 
@@ -92,7 +97,8 @@ class ReplicaGroup {
   friend class AverageStateMachine;
 
   struct State {
-    // The calls in which the worker may be blocked (calls.h); null if it is not.
+    // The request in which the worker is blocked, if any (calls.h): it has finished a step, has
+    // become idle, or waits for the exact mean of all replicas. The others are null.
     StepCall* step = nullptr;
     IdleCall* idle = nullptr;
     MeanCall* mean = nullptr;
@@ -100,7 +106,7 @@ class ReplicaGroup {
     bool idle_announced = false;  // other nodes know that it is idle
     uint32_t changes = 0;         // exchanges since the worker was released
     Instant since;                // when the current call was posted
-    Instant warned_at;
+    Instant warned_at;            // when a long wait was last logged; at first `since`
 
     // Whether the values include everything that the worker has trained.
     bool has_all_changes() const { return idle || (step && is_collected); }
@@ -108,8 +114,9 @@ class ReplicaGroup {
   State& state(WorkerId worker) { return states_[worker.value - local_[0].value]; }
   const State& state(WorkerId worker) const { return states_[worker.value - local_[0].value]; }
 
-  // Sets the worker's model to values() / mass. If the mass is below 1, the missing share is taken
-  // from the worker's previous model instead, because the division would amplify its steps.
+  // Sets the worker's model (its rows) to values() / mass; see Strategy::masses(). If the mass is
+  // below 1, the missing share is taken from the worker's previous model instead, because the
+  // division would amplify its steps.
   void update_rows(WorkerId worker, std::span<const double> masses);
   // Sets the values to that model instead, so that their mass is 1.
   void fold_in_masses(WorkerId worker, std::span<const double> masses);
@@ -136,11 +143,13 @@ class Strategy {
   // All workers of the job are idle; the next pass begins.
   virtual void all_idle() {}
   // The values of all workers have been replaced by their exact mean, while nothing was in flight.
-  // This happens only to borrowed replicas (replica.h).
+  // This happens only to *borrowed* replicas, which are arrays of the user's training program
+  // rather than memory that Hemiola owns (replica.h).
   virtual void continue_from_mean() {}
-  // Under the scheme `merge` (schemes/merging.h), a pass ends with a round that combines the nodes'
-  // changes to all rows, instead of with a mean. Begins that round and returns true; has_merged()
-  // says when it is complete. All other schemes return false.
+  // The scheme `merge` (schemes/merging.h) is a variant of local SGD that exchanges frequently used
+  // rows more often than others. Under it, a pass ends with a round that combines the nodes'
+  // changes to all rows, instead of with a mean. This function begins that round and returns true;
+  // has_merged() says when it is complete. All other schemes return false.
   virtual bool merge_all(Outbox&) { return false; }
   virtual bool has_merged() const { return false; }
   virtual void on_message(const Envelope& message, Instant now, Outbox& out) = 0;
@@ -154,11 +163,15 @@ class Strategy {
   // Whether a node must hear from each other node itself that it is idle, because only then have
   // all of that node's earlier messages arrived. Otherwise node 0 collects these announcements.
   virtual bool needs_idle_from_each_node() const { return true; }
-  // Under push-sum, each chunk of the worker's model is that of its values divided by a *mass*. The
-  // masses of a chunk add up to the number of workers when nothing is in flight. Empty: all are 1.
+  // Under push-sum, a gossip scheme in which workers send shares of their values one way, each
+  // chunk has a scalar weight, its *mass*. The worker's model is its values divided by the mass of
+  // their chunk. Over all workers, the masses of a chunk add up to the number of workers when
+  // nothing is in flight. Empty: all are 1.
   virtual std::span<const double> masses(WorkerId) const { return {}; }
-  // The factor by which the step that has just ended is multiplied.
-  // REQUIRES: mixes_during_steps() is true for the scheme.
+  // The factor by which the changes of the worker's last step are multiplied when they are
+  // collected. A scheme can thus give more weight to a slow worker that has missed rounds.
+  // REQUIRES: for a factor other than 1, mixes_during_steps() (replica.h) is true for the scheme,
+  // so that rows and values are in separate memory.
   virtual float step_weight(WorkerId) const { return 1; }
   // The *delay* of a step is how often others change the worker's values during it (delay.h).
   // Returns the mean delay if all workers are equally fast.
@@ -175,7 +188,8 @@ class Strategy {
   // are idle. Most strategies have none.
   virtual void state(StateFields&) {}
 
-  // For the summary: how many rounds ended for each reason.
+  // For the statistics at the end of training: how many rounds ended for each reason, such as "all
+  // were ready".
   const std::map<std::string, uint64_t>& reasons() const { return reasons_; }
 
  protected:

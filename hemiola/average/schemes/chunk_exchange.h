@@ -1,15 +1,18 @@
-// One worker's side of a symmetric exchange of values with one or more partners, chunk by chunk.
+// One worker's side of a symmetric exchange in which it averages its copy of the model with those
+// of one or more other workers, its *partners*. The model's parameters (its *values*) travel in
+// consecutive slices, called *chunks*.
 //
 // Sending a whole model as one message would need several copies of it, and messages have a maximum
-// size. The worker therefore keeps only a *window* of chunks in flight (see Chunking). It remembers
-// what it has sent of a chunk until the same chunk of every partner has arrived. It then *mixes*
-// the chunk, which adds weight * (theirs - sent) for each partner, and sends the chunk that is a
-// window further on. With compression, `theirs` and `sent` are the approximations of each side's
-// values that both ends hold (link_copies.h).
+// size. The worker therefore keeps only a fixed number of chunks, the *window*, in flight (see
+// Chunking). It remembers what it has sent of a chunk until the same chunk of every partner has
+// arrived. It then *mixes* the chunk, which adds weight * (theirs - sent) to its own values for
+// each partner, where `theirs` is the partner's chunk. For each chunk that it has mixed, it sends a
+// further one. With compression, `theirs` and `sent` are the approximations of each side's values
+// that both sides hold (link_copies.h).
 //
 // Invariants:
-// - If both ends of a link use the same weight, one gains exactly what the other loses, whatever
-//   else changes the values in the meantime.
+// - If a worker and its partner use the same weight, one gains exactly what the other loses,
+//   whatever else changes the values in the meantime.
 // - For each partner, at most one window of sent chunks and two of received ones are kept.
 // - There is no deadlock, because sending a chunk depends only on earlier chunks.
 #pragma once
@@ -23,14 +26,17 @@ namespace hemiola {
 
 class ChunkExchange {
  public:
-  // The references must outlive this object. `round` is written into the messages' PeerHead.
+  // `replica_group` gives access to the workers' copies of the model, and `links` encodes and
+  // decodes chunks. Both must outlive this object. `round` numbers the exchange, and is written
+  // into the header of each message.
   ChunkExchange(ReplicaGroup& replica_group, ReplicaGroupLinks& links, WorkerId self,
                 uint32_t round = 0)
       : replica_group_(replica_group), links_(links), self_(self), round_(round) {}
 
-  // Adds `partner` to the exchange, and sends it only the first chunk, as a message of this kind.
+  // Adds `partner` to the exchange, and sends it only the first chunk, as a message of the type
+  // `kind`. Here and below, `out` collects the messages to send.
   void begin(WorkerId partner, float weight, Kind kind, Outbox& out);
-  // Sends all partners the chunks that the window allows, as Kind::mix.
+  // Sends all partners the chunks that the window allows, as messages of the type Kind::mix.
   void send_window(Outbox& out);
   // Keeps a chunk for mix(). It does not touch the values, and may precede begin(). Throws
   // std::runtime_error unless the message is a valid next chunk.

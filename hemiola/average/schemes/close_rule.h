@@ -1,5 +1,6 @@
-// Decides when a round of averaging may go ahead without the slow workers. It is used by the scheme
-// `backup_workers`, in which workers average with their neighbours in a graph.
+// Decides when a round of averaging may go ahead without the slow workers. It is used by the
+// synchronisation method `backup_workers`, in which workers average with their neighbours in a
+// communication graph and do not wait for the slowest of them.
 //
 // In a round, each worker that has finished its step (is *ready*) averages its copy of the model
 // with its ready neighbours. Once the round is *closed*, no further worker joins it
@@ -10,12 +11,12 @@
 // workers a cycle lasts at most n - 1 rounds, and a worker misses at most 2 n - 4 consecutive
 // rounds.
 //
-// This is a decentralised form of the threshold rule DTUR (Xiong, Yan, Singh, Li, arXiv 2102.06280,
-// 2021). Each worker has its own TreeRule and knows only when its own edges were last used. It
-// sends `subtree_used` to its parent when all edges of its subtree have been used in the cycle. The
-// root then sends `cycle` down the tree to begin the next cycle. That cycle starts with the round
-// after the last of those uses. Until then no unused edge is left, so no round of the new cycle can
-// close prematurely.
+// This is a decentralised form of DTUR, the distributed threshold-based update rule (Xiong, Yan,
+// Singh, Li, arXiv 2102.06280, 2021). Each worker has its own TreeRule and knows only when its own
+// edges were last used. It sends the message `subtree_used` to its parent when all edges of its
+// subtree have been used in the cycle. The root then sends the message `cycle` down the tree to
+// begin the next cycle. That cycle starts with the round after the last of those uses. Until then
+// no unused edge is left, so no round of the new cycle can close prematurely.
 #pragma once
 
 #include <cstdint>
@@ -32,8 +33,8 @@ namespace hemiola {
 // A control message to another worker. It carries no values of the model.
 struct Note {
   uint32_t to = 0;
-  Kind kind{};
-  uint32_t round = 0;
+  Kind kind{};         // `subtree_used` or `cycle`
+  uint32_t round = 0;  // the first round of the cycle that the message is about
   // In `subtree_used`: the round after the last use of an edge in the sender's subtree.
   uint32_t extra = 0;
 
@@ -46,8 +47,9 @@ class TreeRule {
   // REQUIRES: the tree's edges are edges of the graph.
   TreeRule(const Graph& graph, const Graph& tree, uint32_t worker);
 
-  // Returns the reason why the worker's current round may close, or an empty string if it may not.
-  // ready[i] says whether the i-th neighbour is ready. REQUIRES: the worker itself is ready.
+  // Returns the reason why the worker's current round may close, as a text for statistics, or an
+  // empty string if it may not. ready[i] says whether the i-th neighbour is ready. REQUIRES: the
+  // worker itself is ready.
   std::string_view closes(std::span<const uint8_t> ready) const;
 
   // The worker has finished a round. used[i] says whether the edge to the i-th neighbour was used
@@ -65,16 +67,18 @@ class TreeRule {
 
  private:
   struct TreeEdge {
-    uint32_t other = 0;
+    uint32_t other = 0;         // the worker at the other end
     size_t at = 0;              // the index of `other` among the graph's neighbours
-    bool up = false;            // to the parent
+    bool up = false;            // whether `other` is this worker's parent
     uint32_t used_before = 0;   // the round after its last use; 0: never used
-    uint32_t whole_before = 0;  // the round after the last use below it
+    uint32_t whole_before = 0;  // the round after the last use of an edge below this child
     bool whole = false;         // all edges below this child were used in this cycle
   };
 
   // Whether the edge has been used in this cycle.
   bool established(const TreeEdge& e) const { return e.used_before > cycle_; }
+  // If all edges of this worker's subtree have been used, tells the parent, or on the root begins
+  // the next cycle.
   void check_subtree();
   void begin_cycle(uint32_t round);
 

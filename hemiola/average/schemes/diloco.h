@@ -1,14 +1,18 @@
-// The scheme diloco(H): local steps with an outer optimiser, for slow links and unequal machines.
+// The synchronisation method diloco(H), for slow links and machines of unequal speed. Workers take
+// about H steps on their own, and an outer optimiser then applies their mean progress to the model.
 //
-// All nodes have the same *shared model*. Each of a node's workers trains its own copy (its
-// replica), and in a *round* sends its *change*, which is its replica minus the shared model. The
-// weighted mean of the changes is the direction of one step of Nesterov momentum on the shared
-// model (Douillard et al.: DiLoCo, 2023). Three things make that fit real machines:
+// Every node stores an identical copy of the *shared model*, which changes only once per *round*
+// (exchange between all workers). Each of a node's workers trains a further copy (its replica), and
+// in a round sends its *change*, which is its replica minus the shared model. The weighted mean of
+// the changes is the direction of one step of Nesterov momentum on the shared model (Douillard et
+// al.: DiLoCo, 2023). The values travel in pieces called *chunks*, and the mean of each chunk is
+// computed by one node, its *owner*. Three additions adapt the method to real machines:
 //
 // - Nobody waits for a slow worker. A round opens when the fastest worker has taken H steps. Each
 //   other worker contributes when its current step ends, however few steps it has taken, and its
-//   change is weighted by its examples. If that takes longer than five steps of the fastest, the
-//   round goes ahead without it, and its change is left for the next round.
+//   change is weighted by the number of examples that it was trained on. If that takes longer than
+//   five steps of the fastest, the round goes ahead without it, and its change is left for the next
+//   round.
 // - Nobody waits for the link. The workers continue while the chunks of a round travel, and apply
 //   those that have arrived whenever a step ends (as in Streaming DiLoCo, 2025). A worker waits
 //   only if the next round is due before the last one is complete.
@@ -23,9 +27,9 @@
 // without a buffer. A node stores the shared model, the momentum, the compressed chunks of a round,
 // and the error of compressing the means that it computes.
 //
-// The messages of a round are `begin_round`, from the node that opens it through node 0 to all
-// others; `chunk_part`, a chunk of a worker's change, to the node that owns the chunk; and
-// `chunk_mean`, the compressed mean, from the owner to all nodes.
+// A round has three kinds of message. `begin_round` goes from the node that opens the round through
+// node 0 to all others. `chunk_part` carries a *part*, which is one chunk of one worker's change,
+// to the chunk's owner. `chunk_mean` carries the compressed mean from the owner to all nodes.
 //
 // Invariants:
 // - After the same rounds, the shared model and the momentum have the same bits on all nodes.
@@ -46,20 +50,33 @@
 
 namespace hemiola {
 
+// A Strategy decides for the workers of one node when they average and when they may continue. Its
+// methods append the messages that are to be sent to `out`.
 class Diloco final : public Strategy {
  public:
+  // `replica_group` gives access to the workers and their replicas.
   explicit Diloco(ReplicaGroup& replica_group);
 
+  // Whether the next stepped() will read or change the worker's replica.
   bool needs_values(WorkerId worker) const override;
+  // The worker has finished a step, and is blocked until this class lets it continue.
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
+  // The worker has run out of data in this epoch (is *idle*). It still takes part in rounds.
   void became_idle(WorkerId worker, Instant now, Outbox& out) override;
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
+  // The time that a round waits for slow workers is over. `tag` identifies the round.
   void on_timer(uint64_t tag, Instant now, Outbox& out) override;
+  // All replicas have been replaced by their exact mean, which becomes the shared model.
   void continue_from_mean() override;
+  // These two say that no round is in progress.
   bool exchanges_complete(WorkerId) const override { return !is_open_; }
   bool all_exchanges_complete() const override { return !is_open_; }
+  // False: node 0 collects the announcements that nodes are idle, instead of each node hearing them
+  // from every other.
   bool needs_idle_from_each_node() const override { return false; }
+  // What a blocked worker waits for, as part of a message to the user.
   std::string waits_for(WorkerId) const override { return "the chunks of the last round"; }
+  // Lists the variables that a checkpoint saves and restores.
   void state(StateFields& fields) override;
 
   std::span<const float> shared_model() const { return shared_; }
@@ -70,7 +87,7 @@ class Diloco final : public Strategy {
   struct Member {
     WorkerId id;
     uint64_t steps = 0;            // since its last contribution
-    uint64_t examples = 0;         // in its change
+    uint64_t examples = 0;         // that have gone into its current change
     bool has_contributed = false;  // to the open round
     // By chunk: the message with its last contribution, until it has applied that chunk's mean.
     std::vector<Bytes> parts;
@@ -93,6 +110,7 @@ class Diloco final : public Strategy {
   bool is_blocked(const Member& m) const {
     return replica_group_.waits(m.id) || replica_group_.is_idle(m.id);
   }
+  // Whether the worker has taken H steps since its last contribution.
   bool is_due(const Member& m) const { return m.steps >= replica_group_.options().rule.every; }
 
   // Does everything that is possible now for the workers that are not computing.
@@ -109,13 +127,14 @@ class Diloco final : public Strategy {
   void send_mean(uint32_t chunk, const Gathered& gathered, Outbox& out);
   void on_mean(const ChunkHead& head, const Envelope& message, Outbox& out);
 
+  // Makes a message of the compressed values. `head` names their round, chunk, worker and weight.
   Bytes encode(const ChunkHead& head, std::span<const float> values);
   // Adds `factor` times the values of a message to `sum`.
   void add_decoded(const Bytes& message, float factor, std::span<float> sum) const;
   // The step of the shared model for a chunk. REQUIRES: the momentum includes the chunk's mean.
   std::span<const float> outer_step(uint32_t chunk);
 
-  const std::unique_ptr<const Codec> codec_;
+  const std::unique_ptr<const Codec> codec_;  // does the compression
   const uint32_t chunks_;
   std::vector<float> shared_;
   const std::span<float> momentum_;
@@ -124,14 +143,14 @@ class Diloco final : public Strategy {
   std::vector<float> scratch_;  // for one chunk
   std::vector<Member> members_;
 
-  uint32_t round_ = 0;         // the open one, or the next
+  uint32_t round_ = 0;         // the round in progress, or else the next one
   uint32_t begun_rounds_ = 0;  // by any node, as far as this one knows
-  bool is_open_ = false;
+  bool is_open_ = false;       // a round is in progress on this node
   std::optional<Instant> last_opened_;
   std::map<std::pair<uint32_t, uint32_t>, Gathered> gathered_;  // by round and chunk
   std::vector<Bytes> means_;    // by chunk: the latest message, until all workers have applied it
   std::vector<bool> has_mean_;  // by chunk, in the open round
-  uint32_t missing_means_ = 0;
+  uint32_t missing_means_ = 0;  // the chunks of the open round whose mean has not arrived
 };
 
 }  // namespace hemiola

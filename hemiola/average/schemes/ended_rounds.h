@@ -1,11 +1,11 @@
-// Termination detection for neighbour_rounds.h: when workers average with their neighbours in a
-// graph in numbered rounds, it lets a worker learn that all workers have finished all rounds before
-// a given one.
+// Termination detection for training in which workers average their models with their neighbours in
+// a graph, in numbered rounds (neighbour_rounds.h). It lets a worker learn that all workers have
+// finished all rounds before a given one.
 //
-// A pass over the data may end only when no exchange is in flight, but each worker sees only its
-// neighbours. A worker that runs out of work therefore sends a query along a spanning tree. The
-// receiver forwards it to its other tree neighbours, and answers when the statement holds for
-// itself and for all of them.
+// A pass over the data may end only when no exchange of models is in flight, but each worker sees
+// only its neighbours. A worker that runs out of data therefore sends a query, which names a round,
+// along a spanning tree. The receiver forwards it to its other tree neighbours. It answers when it
+// has finished all earlier rounds itself, and those neighbours have answered.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +19,7 @@ namespace hemiola {
 // The state of one worker.
 class EndedRounds {
  public:
-  // REQUIRES: `tree` is a tree.
+  // `worker` is the number of this worker. REQUIRES: `tree` is a spanning tree of the workers.
   EndedRounds(const Graph& tree, uint32_t worker);
 
   // This worker has finished all rounds before `round`, which never decreases.
@@ -29,11 +29,11 @@ class EndedRounds {
   // Whether this worker knows that all have finished the rounds before `round`.
   bool all(uint32_t round) const;
 
-  // Handles a query (Kind::ask_ended) or an answer (Kind::ended) from another worker. Returns false
-  // if the message is invalid.
+  // Handles a *note*, which is a query (Kind::ask_ended) or an answer (Kind::ended) from another
+  // worker. Returns false if the message is invalid.
   bool on_note(uint32_t from, Kind kind, uint32_t round);
 
-  // The messages that this worker must send, since the last call.
+  // Returns the notes that have accumulated since the last call, which the caller must send.
   std::vector<Note> take_notes() { return std::exchange(notes_, {}); }
 
  private:
@@ -51,7 +51,7 @@ class EndedRounds {
   void answer();
 
   std::vector<Side> sides_;
-  uint32_t round_ = 0;
+  uint32_t round_ = 0;  // the latest argument of reached()
   std::vector<Note> notes_;
 };
 

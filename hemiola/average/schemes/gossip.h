@@ -1,18 +1,20 @@
-// gossip(H): asynchronous pairwise averaging, in which nobody waits for anybody.
+// Implements the setting sync.scheme = gossip(H): asynchronous pairwise averaging, in which nobody
+// waits for anybody.
 //
 // Each worker trains its own copy of the model, called its replica, whose floats are its *values*.
 // After every H steps it averages them with those of one random neighbour in the communication
 // graph, and goes on computing meanwhile. See Lian, Zhang, Zhang, Liu: Asynchronous Decentralized
 // Parallel Stochastic Gradient Descent (ICML 2018), and for H > 1 Nadiradze et al., SwarmSGD
-// (NeurIPS 2021). The messages are:
+// (NeurIPS 2021). Values are sent in *chunks*, pieces that each fit into one message. The worker
+// that starts an exchange is its proposer. The messages are:
 //
 //   propose   the first chunk of the proposer's values
 //   accept    the first chunk of the partner's values
 //   busy      the partner declines, and the proposer tries another worker later
 //   mix       each further chunk, in both directions (chunk_exchange.h)
 //
-// Each side adds half the difference between the two chunks that were sent. Steps made in the
-// meantime are therefore kept, and the sum of both replicas does not change.
+// Each side adds half the difference between the two chunks that were sent. The updates of steps
+// made in the meantime are therefore kept, and the sum of both replicas does not change.
 //
 // A worker is *engaged* while it waits for an answer or for further chunks. It then proposes
 // nothing, and replies `busy` instead of making a proposer wait, so there is no deadlock on any
@@ -22,8 +24,9 @@
 //
 // With a codec (lossy compression), both ends of a link between nodes keep the same approximate
 // copy of the sender's values, and a message holds only the difference from that copy
-// (link_copies.h). A proposal updates that copy even if it is declined. Both workers mix the same
-// copies, because a worker sends its partner a chunk again only after it has mixed it.
+// (link_copies.h). A proposal updates that copy even if it is declined. Both workers average (mix)
+// the same two approximate copies, because a worker sends its partner a new version of a chunk only
+// after it has mixed the previous one.
 #pragma once
 
 #include <memory>
@@ -38,38 +41,46 @@
 
 namespace hemiola {
 
+// Strategy is the interface of all methods of averaging replicas. One object serves all workers of
+// a node. Its methods put the messages to be sent into the Outbox `out`.
 class Gossip final : public Strategy {
  public:
   // `replica_group` holds the copies of the model that this node's workers train.
   explicit Gossip(ReplicaGroup& replica_group);
 
-  // Only a step after which the worker proposes. It answers with the values that it has.
+  // Whether the worker's latest changes must be copied into its values for stepped(). That is so
+  // only for a step after which it proposes. It answers proposals with the values last copied.
   bool needs_values(WorkerId worker) const override;
+  // Called when the worker has finished a step.
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
-  // A worker that has no work left in this pass over the data proposes nothing more, but still
+  // An *idle* worker, one that has no work left in this epoch, proposes nothing more, but still
   // answers.
   void became_idle(WorkerId, Instant, Outbox&) override {}
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
   bool exchanges_complete(WorkerId worker) const override { return !member(worker).exchange; }
-  // A proposer is finished when it has sent its last chunks, which its partner may still lack.
+  // Whether this node has also completed the exchanges that others have proposed. This is checked
+  // separately, because a proposer is finished once it has sent its last chunks, which its partner
+  // may still be waiting for.
   bool all_exchanges_complete() const override;
-  // Node 0 may collect the announcements that workers have no work left in the epoch.
+  // A node need not hear from each other node directly that its workers are idle. It is enough that
+  // node 0 collects these announcements.
   bool needs_idle_from_each_node() const override { return false; }
+  // Whom the worker is waiting for, for log messages.
   std::string waits_for(WorkerId) const override { return "nobody"; }
-  // How many exchanges change a worker's values during one step if all are equally fast. In H steps
-  // a worker proposes one exchange and, on average, accepts one.
+  // How many exchanges change a worker's values during one step if all workers are equally fast. In
+  // H steps a worker proposes one exchange and, on average, accepts one.
   double expected_delay() const override { return 2.0 / replica_group_.options().rule.every; }
 
-  // For each step, how many exchanges changed the worker's values while it computed.
+  // A histogram over the steps of how many exchanges changed the worker's values while it computed.
   const StalenessHistogram& staleness() const { return staleness_; }
 
  private:
   // The state of one worker of this node.
   struct Member {
     std::vector<WorkerId> partners;  // its neighbours in the graph
-    Random draws{0};
-    uint32_t due = 0;  // steps until the next proposal
-    uint32_t busy_in_a_row = 0;
+    Random draws{0};                 // the generator for its random choices
+    uint32_t due = 0;                // steps until the next proposal
+    uint32_t busy_in_a_row = 0;      // consecutive declined proposals; it backs off exponentially
     std::unique_ptr<ChunkExchange> exchange;  // null unless the worker is engaged
     WorkerId partner;                         // in that exchange
     bool awaits_answer = false;               // it has proposed that exchange

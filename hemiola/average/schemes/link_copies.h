@@ -2,23 +2,24 @@
 // sending only differences.
 //
 // Mixing (averaging) lossily compressed replicas directly would change the mean of all replicas.
-// Instead, both ends of a link keep the same approximation of each end's values, called its *public
-// copy*. A worker sends the encoded difference between its values and its public copy, and both
-// ends add the decoded difference to that copy. The workers then mix the public copies. One end
-// therefore gains exactly what the other loses, and the codec's error stays in the difference and
-// is sent later. See Koloskova, Stich, Jaggi: Decentralized Stochastic Optimization and Gossip
-// Algorithms with Compressed Communication (ICML 2019; CHOCO), and Richtarik, Sokolov, Fatkhullin:
-// EF21 (NeurIPS 2021).
+// Instead, both ends of a *link* (a pair of workers that exchange values) keep the same
+// approximation of each end's values, called its *public copy*. A worker sends the encoded
+// difference between its values and its public copy, and both ends add the decoded difference to
+// that copy. The workers then mix the public copies. One end therefore gains exactly what the other
+// loses, and the error of the codec (the compression method) stays in the difference and is sent
+// later. See Koloskova, Stich, Jaggi: Decentralized Stochastic Optimization and Gossip Algorithms
+// with Compressed Communication (ICML 2019; CHOCO), and Richtarik, Sokolov, Fatkhullin: EF21
+// (NeurIPS 2021).
 //
-// Each chunk of the model (Chunking) is a vector of its own in this respect. Two numbers are
-// measured for each message and sent with it, so there is nothing to tune:
+// The model is cut into *chunks* (Chunking), and all this is done for each chunk separately. Two
+// numbers are measured for each message and sent with it, so there is nothing to tune:
 //
-// - A difference d that decodes to q is applied as (d.q / q.q) q. This moves the copy towards the
-//   values under every codec, biased or not.
-// - The share s of |d|^2 that the message removes. A mix is weighted by s^2, using the smaller s of
-//   the two directions; see agreement(). With a larger weight, values that arrive late are
-//   exchanged repeatedly and overshoot. For example, with the weight s, six fully connected workers
-//   diverge if the codec sends only the largest tenth of the differences.
+// - A difference d that decodes to q is applied as `scale` times q, where `scale` is the ratio of
+//   dot products d.q / q.q. This moves the copy towards the values under any codec, biased or not.
+// - The `share` s is the fraction of |d|^2 that the message removes. A mix is weighted by s^2,
+//   using the smaller s of the two directions; see agreement(). With a larger weight, values that
+//   arrive late are exchanged repeatedly and overshoot. For example, with the weight s, six fully
+//   connected workers diverge if the codec sends only the largest tenth of the differences.
 #pragma once
 
 #include <algorithm>
@@ -37,19 +38,19 @@ namespace hemiola {
 // The codec and the buffers that all links of a node share. Used only by the event loop.
 struct LinkBasis {
   std::unique_ptr<const Codec> codec;
-  std::span<const float> start;  // the initial public copy: ReplicaSet::common_start()
+  std::span<const float> start;  // the initial public copy, which is the same for all workers
   Chunking chunking;
   uint64_t seed = 1;
 
-  std::vector<float> change, decoded;  // of the chunk that is being encoded
+  std::vector<float> change, decoded;  // the d and q of the chunk that is being encoded
 };
 
 // A ReplicaGroup gives access to the job's workers and to this node's replicas. Returns nullptr if
 // the job uses no codec. REQUIRES: training has not begun.
 std::unique_ptr<LinkBasis> link_basis(ReplicaGroup& replica_group);
 
-// A valid chunk from a peer. With a codec, `floats` are the decoded difference, and the last two
-// fields are the numbers that are described at the top. Otherwise they are the peer's values.
+// A valid chunk from a peer. With a codec, `floats` are the decoded difference, and `scale` and
+// `share` are as described at the top. Without a codec, `floats` are the peer's values.
 struct ReceivedChunk {
   uint32_t chunk = 0;
   Bytes floats;
@@ -69,10 +70,11 @@ class LinkCopies {
 
   // Decodes a message from the peer. Throws std::runtime_error if it is invalid.
   ReceivedChunk decode(uint32_t chunk, std::span<const std::byte> message) const;
-  // Adds it to theirs(). REQUIRES: the messages about a chunk are taken in order.
+  // Adds a decoded difference to theirs(), the peer's public copy. REQUIRES: the messages about a
+  // chunk are taken in order.
   void take(const ReceivedChunk& received);
 
-  size_t bytes_for_message(uint32_t chunk) const;  // at most
+  size_t bytes_for_message(uint32_t chunk) const;  // an upper bound on what encode() appends
 
   // The public copies after the last encode() and the last take(). Empty before the first call.
   std::span<const float> mine(uint32_t chunk) const { return chunks_[chunk].mine; }
@@ -110,7 +112,8 @@ class ReplicaGroupLinks {
       : replica_group_(replica_group), basis_(link_basis(replica_group)) {}
 
   LinkCopies* of(WorkerId own, WorkerId peer);  // nullptr: values travel as floats
-  // Builds a message of `head` and the chunk `head.extra` of the values of worker `head.from`.
+  // Builds a message of the header `head` and one chunk of the values of worker `head.from`.
+  // `head.extra` is the number of that chunk.
   Bytes message(const PeerHead& head);
   // Reads `tail`, the payload of a message from `peer`. Throws std::runtime_error unless it is a
   // valid message about this chunk.

@@ -3,14 +3,17 @@
 //
 // Nodes that have just joined need a model, and the progress of nodes that leave should not be
 // lost. All nodes, including those that leave, therefore run one all-reduce. New nodes take the
-// mean, and so does everybody under schemes that keep all replicas equal.
+// mean. So do all other nodes if the *scheme*, the method by which workers synchronise, makes all
+// replicas equal at each exchange, as local SGD does.
 //
-// Under the other schemes the replicas keep their differences. If a node leaves, each remaining
-// replica is shifted by the mean of all replicas minus the mean of the remaining ones, so that the
-// overall mean does not change. The schemes outer(H) and diloco have an outer optimiser, whose
-// momentum is averaged as well.
+// Under the other schemes, such as gossip, the replicas keep their differences. If a node leaves,
+// each remaining replica is shifted by the mean of all replicas minus the mean of the remaining
+// ones, so that the overall mean does not change. The schemes outer(H) and diloco apply the
+// replicas' mean change of H steps to the model with a second, *outer* optimiser, as DiLoCo does.
+// Its momentum is averaged as well.
 //
-// Replicas that are borrowed from the user's program use mean_in_place.h instead.
+// This class is for replicas that Hemiola stores. Those that stay in the arrays of the user's
+// training program are averaged by mean_in_place.h instead.
 #pragma once
 
 #include <span>
@@ -23,7 +26,8 @@ namespace hemiola {
 
 class MeanAtStart {
  public:
-  // `replicas` may belong to a node that stays or leaves, and must outlive this object.
+  // `replicas` are those of this node's workers, whether the node stays or leaves, and must outlive
+  // this object.
   explicit MeanAtStart(ReplicaSet& replicas);
 
   // These append the messages to send to `out`, and return true once the mean is complete.
@@ -38,7 +42,7 @@ class MeanAtStart {
   void give_to_replicas();
 
  private:
-  size_t values() const { return replicas_.layout().values(); }
+  size_t values() const { return replicas_.layout().values(); }  // parameters in a replica
   // Whether the remaining replicas must be shifted, because they differ and a node leaves.
   bool keeps_mean() const;
   bool averages_momentum() const { return replicas_.options().rule.has_outer_optimizer(); }
@@ -50,7 +54,7 @@ class MeanAtStart {
   // The sum of the replicas, and later their mean. If keeps_mean(), it is followed by the sum of
   // the remaining replicas and their count; if averages_momentum(), by the sum of the momentum.
   std::vector<float> sum_;
-  Reduction reduction_;
+  Reduction reduction_;  // the all-reduce of sum_
 };
 
 }  // namespace hemiola

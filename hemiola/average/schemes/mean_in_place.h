@@ -1,12 +1,16 @@
-// The exact mean of replicas that are borrowed from the user's program (replicas/replica.h).
+// Computes the exact mean of the replicas of all workers of a job, where each replica consists of
+// arrays that belong to the user's training program (replicas/replica.h). A replica's *rows* are
+// these arrays, and its *values* are the same parameters as one flat vector for the all-reduce.
 //
 // The program evaluates and saves the model in its own arrays, so the mean replaces the replicas,
 // and training continues from it. With one worker in a node, the all-reduce runs directly on that
-// worker's values, and needs no memory beyond its window of chunks.
+// worker's values, and needs no memory beyond the few chunks of that vector that are in flight.
 //
 // Two more vectors are averaged at the same time, each by an all-reduce of its own: the replicas'
-// statistics, and after a change of the set of nodes the momentum of the outer optimiser, which a
-// new node lacks.
+// *statistics*, which are untrained state such as the running variance of batch normalisation, and,
+// after a change of the set of nodes, the momentum of the outer optimiser, which a new node lacks.
+// The outer optimiser is the one with which a method such as DiLoCo applies the workers' mean
+// change.
 #pragma once
 
 #include <span>
@@ -20,21 +24,24 @@ namespace hemiola {
 
 class MeanInPlace {
  public:
-  // What one worker of this node brings to the mean. It is blocked until the mean is complete.
+  // The contribution of one worker of this node. The worker is blocked until the mean is complete.
   struct Part {
     Replica* replica = nullptr;
-    bool has_model = true;  // otherwise it only receives the mean
+    bool has_model = true;  // false for a worker that has just joined: it only receives the mean
   };
 
-  // `replicas` must outlive this object.
+  // `replicas` are those of this node, and must outlive this object. `membership_changed` says that
+  // the set of nodes has just changed, so that the first mean includes the momentum.
   MeanInPlace(ReplicaSet& replicas, bool membership_changed);
 
+  // A *lane* is a number in each message that tells concurrent all-reduces apart. Returns whether
+  // this one belongs to one of the three all-reduces above.
   static bool uses(uint32_t lane) {
     return lane == kLaneOfMean || lane == kLaneOfStatistics || lane == kLaneOfOuterMomentum;
   }
 
   // Both return true once the mean is in the rows of all parts. `are_equal` says that the rows of
-  // all workers of the job are equal already.
+  // all workers of the job are equal already. The messages to send are appended to `out`.
   bool begin(std::vector<Part> parts, bool are_equal, Outbox& out);
   bool on_message(uint32_t lane, const Envelope& message, Outbox& out);
   // The set of nodes changes, so a mean that has begun will not be completed.
@@ -47,9 +54,9 @@ class MeanInPlace {
   bool try_to_finish();
 
   ReplicaSet& replicas_;
-  bool momentum_is_due_;
-  bool had_momentum_ = false;  // when the mean of the momentum began
-  Reduction of_values_, of_statistics_, of_momentum_;
+  bool momentum_is_due_;                               // the next mean must include the momentum
+  bool had_momentum_ = false;                          // when the mean of the momentum began
+  Reduction of_values_, of_statistics_, of_momentum_;  // the three all-reduces
 
   std::vector<Part> parts_;  // empty between two means
   bool are_equal_ = false;

@@ -1,13 +1,15 @@
-// The synchronous schemes allreduce, local(H) and outer(H).
+// Three synchronous *schemes* (methods) by which workers average their models: allreduce, local(H),
+// which is local SGD, and outer(H), which is local SGD with a second, *outer* optimiser.
 //
 // After every H steps (1 for allreduce) all workers replace their replicas (their copies of the
-// model) by the exact mean, which is called a *round*. A node first sums the replicas of its own
-// workers and then takes part in an all-reduce (reduction.h). After a round all replicas are
-// bitwise equal, also with a codec (lossy compression).
+// model) by the exact mean of all replicas. One such exchange is called a *round*. A node first
+// sums the replicas of its own workers and then takes part in an all-reduce (reduction.h). After a
+// round all replicas are bitwise equal, also with a codec (lossy compression).
 //
 // outer(H) treats the mean change since the last round as a gradient for Nesterov momentum
-// (Douillard et al., DiLoCo, 2023). With rate 1 and no momentum it equals local(H). With a codec,
-// the nodes average changes rather than values under all three schemes.
+// (Douillard et al., DiLoCo, 2023). With an outer learning rate of 1 and no momentum it equals
+// local(H). With a codec, the nodes average the changes since the last round rather than the
+// parameters themselves under all three schemes.
 #pragma once
 
 #include <string>
@@ -19,28 +21,37 @@
 namespace hemiola {
 
 // Runs the scheme for the workers of one node, whose replicas are in `replica_group`. A worker is
-// *idle* when it has run out of work.
+// *idle* when it has run out of training data in this epoch. The methods add the messages that they
+// send to `out`.
 class MeanRounds final : public Strategy {
  public:
   explicit MeanRounds(ReplicaGroup& replica_group);
 
+  // Whether the step that the worker has just finished is its H-th, so that its replica is needed.
   bool needs_values(WorkerId worker) const override;
+  // The worker has finished a step. It continues at once, or after a round if one is due.
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
   void became_idle(WorkerId worker, Instant now, Outbox& out) override;
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
-  // Messages of the last all-reduce may still be in flight when all workers are known to have run
-  // out of work.
+  // False while an all-reduce is running here, or another node has begun one (`wanted`). Messages
+  // of the last all-reduce may still be in flight when all workers are known to have run out of
+  // work.
   bool all_exchanges_complete() const override {
     return !reduction_.busy() && !reduction_.wanted();
   }
+  // Whom the worker waits for, as text for a message: "node 2" or "worker 3".
   std::string waits_for(WorkerId worker) const override;
+  // Called before the set of nodes changes. Adds the compression errors that have not been sent yet
+  // to the replicas, so that they are not lost.
   void prepare_handover() override;
+  // Lists the state that a checkpoint must hold besides the replicas, such as the momentum.
   void state(StateFields& fields) override;
 
  private:
   uint32_t& steps(WorkerId worker) {
     return steps_[worker.value - replica_group_.local()[0].value];
   }
+  // Joins a round if one is due and no worker of this node is computing.
   void try_round(Outbox& out);
   // Sets part_ from the replicas of these workers.
   void gather(std::span<const WorkerId> parts);
@@ -50,7 +61,7 @@ class MeanRounds final : public Strategy {
 
   std::unique_ptr<const Codec> codec_;  // nullptr: none
   Reduction reduction_;
-  std::vector<uint32_t> steps_;   // by local worker, since the last round
+  std::vector<uint32_t> steps_;   // steps since the last round, for each worker of this node
   std::vector<WorkerId> due_;     // workers that wait for the round
   std::vector<float> sum_;        // of the local workers' replicas, or of their changes
   std::span<float> part_;         // this node's contribution to the current all-reduce

@@ -8,16 +8,17 @@
 //
 // - mean: the mean, weighted by each node's number of examples.
 // - adagrad: AdaGrad's sum of squared gradients S estimates the curvature. Suppose that a node's
-//   steps added dS to it, and let c = rate * dS / sqrt(S + dS), where `rate` is proportional to the
-//   learning rate. The lengths of these steps then add up to about c times the distance to the
-//   optimum, and they cover about c / (1 + c) of that distance. The sum of the changes is scaled to
-//   the distance that one process would have covered with all these steps. The sums S themselves
-//   are added. If a row has one sum S per value, a node's change is weighted by sqrt(S + dS),
-//   because AdaGrad's first step is as long for a tiny gradient as for a large one. If the caller
-//   provides the curvature, it replaces dS in the numerator of c.
-// - short_sum: for embeddings without such sums. Changes add up while their sum is short compared
-//   with a typical embedding. A longer sum is clipped, but not below the longest change of one
-//   node.
+//   training steps added dS to S, and let c = rate * dS / sqrt(S + dS), where `rate` is
+//   proportional to the learning rate. The lengths of these steps then add up to about c times the
+//   distance to the optimum, and they cover about c / (1 + c) of that distance. The sum of the
+//   changes is scaled to the distance that one process would have covered with all these steps. The
+//   sums S themselves are added. If a row has one sum S per value, a node's change is weighted by
+//   sqrt(S + dS), because AdaGrad's first step is as long for a tiny gradient as for a large one.
+//   If the caller provides the curvature (the second derivative of an epoch's loss), that replaces
+//   dS in the numerator of c.
+// - short_sum: for embeddings without such sums. A row's changes add up while the Euclidean norm of
+//   their sum is small compared with that of a typical embedding. A larger sum is clipped, but not
+//   below the largest norm of one node's change.
 #pragma once
 
 #include <span>
@@ -28,18 +29,20 @@
 
 namespace hemiola {
 
-// Throws Error if the plan does not fit the tables.
+// `plan` holds the rule and its parameters. Throws Error if its arrays do not match the tables'
+// sizes, or if it needs AdaGrad sums that the tables lack.
 void check_merge_plan(const MergePlan& plan, std::span<const TableSpec> tables);
 
-// Used as begin(), add() for each node, end(). All spans hold the same rows of one table, without
-// padding.
+// Call begin(), then add() for each node, and then end(). All spans hold the same rows of one
+// table, without padding. A row consists of its *values* (parameters), followed by the optimiser's
+// state.
 class MergeRule {
  public:
   explicit MergeRule(const MergePlan& plan) : plan_(plan) {}
 
   // `before` holds the rows without the changes. It must stay valid until end(), and only `adagrad`
-  // reads it. `curvature` is by row and covers the examples of all nodes; it requires rows of one
-  // value and one AdaGrad sum.
+  // reads it. `curvature` has one element per row and covers the examples of all nodes; it requires
+  // rows of one value and one AdaGrad sum.
   void begin(const TableSpec& table, std::span<const float> before,
              std::span<const float> curvature = {});
   // Adds one node's changes. `share` is its fraction of all nodes' examples.
@@ -47,7 +50,7 @@ class MergeRule {
   std::span<const float> end();  // returns the combined change
 
  private:
-  // Computes c for each row into steps_.
+  // Computes c for each row into steps_. `shares` is shares_ or all_shares_.
   void find_steps(const float* changes, const std::vector<float>& shares);
   // Calls f(element of sum_, its index, sqrt(S + dS)) for each value of a row.
   template <class F>
@@ -57,8 +60,8 @@ class MergeRule {
   // A row has width_ floats: values_ parameters, and then the optimiser's state.
   size_t rows_ = 0, width_ = 0, values_ = 0;
   std::span<const float> before_, curvature_;
-  // With a curvature, by row: the share of the examples of the current node, and of all nodes, that
-  // changed the row.
+  // Used only with a curvature, by row. shares_ is the `share` of the node that is being added, or
+  // 0 if that node has not changed the row. all_shares_ is its sum over the nodes so far.
   std::vector<float> shares_, all_shares_;
   std::vector<float> sum_;  // of the changes so far
   // By row. For adagrad, the sum of c / (1 + c) over the nodes; for short_sum, the largest squared

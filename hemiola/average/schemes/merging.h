@@ -1,6 +1,6 @@
-// The scheme `merge`: the workers of a node share one model, and the nodes periodically combine the
-// changes that they have made to it. It suits large sparse models, whose rows are used at very
-// different rates.
+// The synchronisation scheme `merge`, a variant of local SGD: the workers of a node share one copy
+// of the model, and the nodes periodically combine the changes that they have made to it. It suits
+// large sparse models, whose rows of parameters are used at very different rates.
 //
 // The first node that has processed its quota of examples begins a *round*, which is one such
 // exchange, and the others join as soon as their current steps end. Nobody therefore waits for a
@@ -9,21 +9,24 @@
 // Frequently used rows are merged more often (MergePlan::times). The busiest take part in every
 // round, and others only in every second round, every fourth, and so on. All rows take part in the
 // round that ends a *pass* over the data (an epoch). Every node derives the same lists of rows from
-// the MergePlan, which the model provides, so messages contain no keys.
+// the MergePlan, in which the code of the model describes how to merge it, so messages contain no
+// keys (row numbers).
 //
 // The rows of a round are cut into chunks, which are assigned to the nodes in turn. Each node sends
-// its changes of a chunk, as bf16, to the chunk's node and gets one combined change back
-// (merge_rule.h). It adds that change to the model as of the last round (ReplicaSet::mean()), which
-// thus stays bitwise equal on all nodes, and continues from there.
+// its changes of a chunk, as bfloat16, to the chunk's node and gets one combined change back, which
+// lies between the sum and the mean of all nodes' changes (merge_rule.h). It adds that change to
+// the *mean*, which is its copy of the model as of the last round (ReplicaSet::mean()), and
+// continues training from the result. The mean thus stays bitwise equal on all nodes.
 //
-// AdaGrad's steps shrink with the square root of time, so the interval between rounds grows at that
-// rate: half of the first pass's rounds fall in its first quarter, and the second pass has 0.4
-// times as many rounds.
+// AdaGrad's steps shrink with the square root of time, so for a model that is trained with AdaGrad
+// the interval between rounds grows at that rate: half of the first pass's rounds fall in its first
+// quarter, and the second pass has 0.4 times as many rounds.
 //
 // If all predictions are too high, each node lowers them through small changes to many rows, and
 // the sum of these changes would overshoot more in every round. If the first table (matrix of
-// parameters) has an intercept (MergePlan::mean_example), each round therefore adjusts it, so that
-// the mean prediction changes only as much as it did on the nodes on average.
+// parameters) has an intercept (a bias term; see MergePlan::mean_example), each round therefore
+// adjusts the intercept, so that the average prediction over the data changes only as much as it
+// did on the nodes on average.
 #pragma once
 
 #include <map>
@@ -41,21 +44,28 @@ namespace hemiola {
 class Merging final : public Strategy {
  public:
   // `replica_group` gives access to the workers and their model. The overridden methods are
-  // described in replicas/strategy.h. REQUIRES: when workers start, the node's model (its replica)
-  // equals ReplicaSet::mean().
+  // described in replicas/strategy.h. They send messages by adding them to `out`. REQUIRES: when
+  // workers start, the node's model (its replica) equals ReplicaSet::mean().
   explicit Merging(ReplicaGroup& replica_group);
 
-  // The workers of a node share one replica, in which the others may be computing.
+  // Returns false, so that a worker's changes are not copied out of the replica after each step.
+  // The other workers of the node may still be computing in that replica.
   bool needs_values(WorkerId) const override { return false; }
+  // The worker has finished a step, and is blocked until this class lets it continue.
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
+  // The worker has run out of data in this pass, which makes it *idle*.
   void became_idle(WorkerId, Instant, Outbox& out) override { try_round(out); }
+  // Begins the round that ends the pass. has_merged() says when that round is complete.
   bool merge_all(Outbox& out) override;
   bool has_merged() const override { return open_ == 0; }
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
   bool all_exchanges_complete() const override { return open_ == 0 && !wanted(); }
+  // False: it is enough that node 0 collects the announcements that nodes are idle.
   bool needs_idle_from_each_node() const override { return false; }
+  // Whom the worker waits for, as a text such as "node 3".
   std::string waits_for(WorkerId worker) const override;
-  // When the set of nodes changes, training continues from the mean of the nodes' models.
+  // Called before the set of nodes changes. It collects this node's unmerged changes, because
+  // training then continues from the average of the nodes' models.
   void prepare_handover() override {
     replica_group_.replica(replica_group_.local()[0]).collect_changes();
   }
@@ -64,7 +74,7 @@ class Merging final : public Strategy {
   // The id of a round is its number within the pass times kLists, plus the index in lists_ of the
   // rows that it merges.
   static constexpr uint32_t kLists = 32;
-  static constexpr uint32_t kLast = 0;  // the round that ends a pass
+  static constexpr uint32_t kLast = 0;  // the id of the round that ends a pass
 
   // The rows of a round.
   struct List {
@@ -74,12 +84,12 @@ class Merging final : public Strategy {
     // The fraction of a pass between the last merge of its rows and the next round.
     float since = 0;
   };
-  // Some rows of one table within a chunk, few enough to fit in the cache.
+  // Some rows of one table within a chunk, few enough to fit in the processor's cache.
   struct Slice {
     TableId table;
-    const uint32_t* keys;  // nullptr: the rows from `first` on
-    size_t first, rows, width;
-    size_t at;  // their offset in a message, in bytes
+    const uint32_t* keys;       // nullptr: the rows from `first` on
+    size_t first, rows, width;  // `rows` is their number, and `width` the floats in each
+    size_t at;                  // their offset in a message, in bytes
 
     size_t key(size_t k) const { return keys ? keys[k] : first + k; }
     size_t floats() const { return rows * width; }
@@ -88,9 +98,10 @@ class Merging final : public Strategy {
   // The rows whose MergePlan::times is at least `times`.
   List list_of(float times) const;
   const List& list(uint32_t round) const;
+  // A ChunkHead is the header of a message, and identifies a round and one of its chunks.
   std::vector<Slice> slices(const ChunkHead& head) const;
   size_t bytes_of(const ChunkHead& head) const;
-  BasedRows rows_of(const Slice& slice) const;  // in the replica and in the mean
+  BasedRows rows_of(const Slice& slice) const;  // the slice's rows in the replica and in the mean
 
   // Whether another node has begun the round. Its changes to our first chunk have then arrived.
   bool wanted() const { return parts_.contains({round_, replica_group_.place().self.value}); }
@@ -100,14 +111,16 @@ class Merging final : public Strategy {
   void release(WorkerId worker, Outbox& out);
   void try_round(Outbox& out);
   void begin_round(Outbox& out);
+  // Builds the message for a chunk, and calls `write_slice` to fill in each slice.
   template <class F>
   Bytes message_of(const ChunkHead& head, F&& write_slice);
   // Sends a *part*, which is this node's changes to one chunk, to the chunk's node.
   void send_part(uint32_t chunk, Outbox& out);
-  // For each row, MergePlan::curvature times the fraction of a pass since the row's last merge.
+  // For each row, the second derivative of a whole pass's loss (MergePlan::curvature), times the
+  // fraction of a pass since the row's last merge.
   std::span<const float> curvature_of(const Slice& slice);
-  // Returns the combined change scratch space for one slice, and adds to the correction of the
-  // intercept.
+  // Combines the nodes' changes to one slice, and returns the result, which is valid until the next
+  // call. Adds the slice's contribution to the correction of the intercept to `for_intercept`.
   const float* merge(const Slice& slice, const std::map<NodeId, Bytes>& parts,
                      double& for_intercept);
   // These receive one node's changes to a chunk, and the combined change of a chunk.
@@ -115,10 +128,11 @@ class Merging final : public Strategy {
   void take_mean(const ChunkHead& head, const Bytes& body, Outbox& out);
 
   MergeRule rule_;
-  // For every round, every second, every fourth, ...; the last has all rows.
+  // The rows to merge in every round, in every second, in every fourth, and so on. The last list
+  // has all rows.
   std::vector<List> lists_;
-  // The list of round kLast. All nodes know when that round begins, so a single node can merge a
-  // small model.
+  // The list of round kLast. All nodes know when that round begins without being sent a chunk, so a
+  // small model can be a single chunk, which one node merges.
   List last_;
   uint32_t round_ = kLast;  // the one that is under way, or the next
   uint32_t open_ = 0;       // its chunks that are not merged yet
@@ -132,7 +146,9 @@ class Merging final : public Strategy {
   std::map<std::pair<uint32_t, uint32_t>, std::map<NodeId, Bytes>> parts_;
   // Corrections of the intercept, by chunk so that all nodes add them in the same order.
   std::vector<double> for_intercept_;
-  std::vector<float> before_, changes_, example_, curvature_;  // of a slice
+  // Scratch space for one slice: its rows in the mean, one node's changes to them, their elements
+  // of MergePlan::mean_example, and the result of curvature_of().
+  std::vector<float> before_, changes_, example_, curvature_;
 };
 
 }  // namespace hemiola

@@ -1,28 +1,35 @@
 // Decentralised SGD in rounds, in which each worker *mixes* its replica (its copy of the model)
 // with those of its neighbours in a graph, which means that it takes their weighted mean.
 //
-// Under the scheme `consensus` (D-PSGD: Lian et al. 2017) a worker waits for all its neighbours in
-// every round, so one straggler slows down the whole graph.
+// This file implements two *schemes* (methods of averaging). Under `consensus` (D-PSGD: Lian et al.
+// 2017) a worker waits for all its neighbours in every round, so one straggler slows down the whole
+// graph.
 //
 // Under `backup_workers` (Xiong et al., arXiv 2102.06280, 2021) any worker may *close* a round
-// early, by the rule in close_rule.h, and the decision is flooded along the graph. The workers that
-// are *ready* by then, which means that they have finished their step, mix with those of their
-// neighbours that are also ready. The others continue computing on unchanged replicas, and take
-// part in the first round that closes after they finish. Once a round is closed, nobody waits for a
-// computation.
+// early, so that no further worker joins it. It does so when both ends of an edge of a spanning
+// tree have finished their step, and that edge has not been used recently (close_rule.h). The
+// decision is flooded along the graph. The workers that are *ready* by then, which means that they
+// have finished their step, mix with those of their neighbours that are also ready. The others
+// continue computing on unchanged replicas, and take part in the first round that closes after they
+// finish. Once a round is closed, nobody waits for a computation.
 //
 // Both ends of an edge must agree on whether it is used. In each round a worker therefore sends
 // each neighbour either `done` (it takes part) or `skip` (the round closed before it was ready). An
-// edge is used if both ends sent `done`, and only then do they send their replicas in `mix`.
+// edge is used if both ends sent `done`, and only then do they send their replicas, in `mix`
+// messages.
 //
-// The weights are the Metropolis weights of the whole graph. Both ends keep the weight of an unused
-// edge, so every round preserves the mean of all replicas. With a codec (lossy compression),
-// workers on different nodes mix approximate copies of their values, which both ends know
-// (link_copies.h).
+// The weights are the Metropolis weights of the whole graph. If an edge is not used, each end adds
+// its weight to the weight of its own replica, so every round preserves the mean of all replicas.
+// With a codec (lossy compression), workers on different nodes mix approximate copies of their
+// values, which both ends know (link_copies.h).
 //
 // The replicas travel in chunks (chunk_exchange.h). A chunk is mixed only when it has arrived from
 // all neighbours whose edges are used, so a round multiplies every chunk by the same matrix. A
-// worker's values are read and changed only while it is ready, and thus blocked in a call.
+// worker's *values* (the floats of its replica) are read and changed only while it is ready, and
+// thus blocked.
+//
+// A worker is *idle* when it has no work left in the current pass over the data. It then starts no
+// round, but takes part in those of the others.
 #pragma once
 
 #include <deque>
@@ -52,7 +59,9 @@ struct MixRecord {
   MixRow row;                 // the weights with which it mixed
 };
 
-// The protocol on one node. replicas/strategy.h describes the overridden methods.
+// The protocol on one node. The node calls stepped() when a worker has finished a step, and
+// became_idle() when it has become idle. replicas/strategy.h has the details of the overridden
+// methods.
 class NeighbourRounds final : public Strategy {
  public:
   // How often a worker took part. The fewer its rounds, the less its data weigh in the result.
@@ -63,14 +72,21 @@ class NeighbourRounds final : public Strategy {
 
   explicit NeighbourRounds(ReplicaGroup& replica_group);
 
+  // Whether stepped() will read the worker's values.
   bool needs_values(WorkerId worker) const override { return !member(worker).neighbours.empty(); }
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
   void became_idle(WorkerId worker, Instant now, Outbox& out) override;
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
+  // Whether all workers have finished the rounds that this idle worker had been through when it
+  // became idle.
   bool exchanges_complete(WorkerId worker) const override;
-  // An idle worker may have joined a round of the next pass, which must end before it computes.
+  // Whether no worker of this node is in a round. An idle worker may have joined a round of the
+  // next pass, which must end before it computes.
   bool all_exchanges_complete() const override;
+  // The factor by which the update of the worker's last step is multiplied. It is 1, unless the
+  // option correct_participation is set: then it is 1 plus the rounds just missed, up to a limit.
   float step_weight(WorkerId worker) const override;
+  // Whom the worker waits for, as text for a warning: "worker 3".
   std::string waits_for(WorkerId worker) const override;
 
   const Graph& graph() const { return graph_; }
@@ -83,7 +99,7 @@ class NeighbourRounds final : public Strategy {
   const std::deque<MixRecord>& recent(WorkerId worker) const { return member(worker).recent; }
 
  private:
-  static constexpr size_t kRecent = 8;
+  static constexpr size_t kRecent = 8;  // how many rounds recent() keeps
 
   // An upper bound on how many rounds another worker can be ahead: a cycle needs every worker, and
   // at most two cycles have open rounds.
@@ -107,11 +123,11 @@ class NeighbourRounds final : public Strategy {
     std::map<uint32_t, ChunkExchange> exchanges;  // by round; chunks of the next may come early
     std::unique_ptr<TreeRule> rule;     // decides when to close a round; nullptr under consensus
     std::unique_ptr<EndedRounds> ends;  // finds out when all workers have finished a round
-    uint32_t round = 0;
+    uint32_t round = 0;                 // the round that it is in
     uint32_t closed = 0;
     uint32_t closed_by_self = 0;  // the round after the last that this worker closed
-    uint32_t wanted = 0;          // when idle: all must finish the rounds before this
-    bool ready = false;           // takes part in this round
+    uint32_t wanted = 0;          // its round when it became idle; all must finish the earlier ones
+    bool ready = false;           // takes part in its current round
     uint32_t missed = 0;          // rounds since it last took part
     Participation part;
     std::deque<MixRecord> recent;

@@ -1,23 +1,26 @@
 // The synchronisation scheme pushsum(N): workers average their models along a directed graph, where
-// no worker answers the messages that it gets.
+// no worker sends values back to the sender of a message. N bounds the delay of a message, in
+// steps.
 //
 // One-way messages would skew the mean, so each worker also has a scalar weight w, its mass, which
 // travels along with its parameter values x. After each step the worker splits x and w into equal
-// shares, keeps one, and sends one to each out-neighbour of that step. This is called a *push*. The
-// receiver adds a share as soon as it arrives. The sums of x and of w over all workers and all
-// messages in flight therefore never change, whatever the graph and the delays. See Assran, Loizou,
-// Ballas, Rabbat: Stochastic Gradient Push (ICML 2019), and Kempe, Dobra, Gehrke (FOCS 2003).
+// shares, keeps one, and sends one to each of its out-neighbours in the graph of that step; the
+// graph may differ from step to step. This is called a *push*. The receiver adds a share as soon as
+// it arrives. The sums of x and of w over all workers and all messages in flight therefore never
+// change, whatever the graph and the delays. See Assran, Loizou, Ballas, Rabbat: Stochastic
+// Gradient Push (ICML 2019), and Kempe, Dobra, Gehrke (FOCS 2003).
 //
 // The worker's model is x / w. If w is below 1, it is instead x + (1 - w) times the previous model,
 // because x / w would amplify each step by 1 / w and diverge. For a constant w this is descent with
-// momentum 1 - w (Defazio: Momentum via Primal Averaging, 2020). Each step is added to x in full,
-// so the data of all workers have the same weight.
+// momentum 1 - w (Defazio: Momentum via Primal Averaging, 2020). Each step's update is added to x
+// in full, so the data of all workers have the same weight.
 //
-// Chunks. A push travels chunk by chunk, and the worker may take further steps meanwhile. Each
-// chunk is split at the moment when it is sent, so it has a mass of its own. A worker sends its
-// pushes one after the other. The receiver answers the last chunk with the push's acknowledgement,
-// and each other with `chunk_taken`. At most a window of those others is unanswered on a link.
-// Below, a *message* is a whole push, which has arrived when its last chunk has.
+// Chunks. A push travels in *chunks*, which are ranges of the parameter values, and the worker may
+// take further steps meanwhile. Each chunk is split at the moment when it is sent, so it has a mass
+// of its own. A worker sends its pushes one after the other. The receiver answers the last chunk
+// with the push's acknowledgement, and each earlier chunk with the reply `chunk_taken`. Only a
+// fixed number of those earlier chunks, the *window*, may be unanswered on a link. Below, a
+// *message* is a whole push, which has arrived when its last chunk has.
 //
 // Bounded delay. A worker begins step t + 1 only when it has all messages of the steps up to t - N,
 // so it never sends much more mass than it receives. A worker that has no work left in the pass
@@ -56,24 +59,30 @@
 namespace hemiola {
 
 // Runs the scheme for the workers of one node, whose copies of the model are in `replica_group`.
+// The node calls the methods of Strategy when something happens, and they add their messages to
+// `out`.
 class PushSum final : public Strategy {
  public:
   explicit PushSum(ReplicaGroup& replica_group);
 
+  // Whether stepped(), which is called after each of a worker's steps, uses the worker's x.
   bool needs_values(WorkerId) const override { return replica_group_.size() > 1; }
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
   void became_idle(WorkerId worker, Instant now, Outbox& out) override;
+  // Called when all workers' values have been replaced by their exact mean. Resets the masses to 1.
   void continue_from_mean() override;
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
-  void state(StateFields& fields) override;
+  void state(StateFields& fields) override;  // lists what a checkpoint must hold besides x
   bool exchanges_complete(WorkerId worker) const override {
     return !member(worker).has_open_push();
   }
   std::span<const double> masses(WorkerId worker) const override { return member(worker).masses; }
+  // Whom the worker waits for, as words for a message to the user.
   std::string waits_for(WorkerId worker) const override;
+  // How often other workers change a worker's values during one of its steps, on average.
   double expected_delay() const override { return expected_delay_; }
 
-  // How many steps a message was behind the worker that got it. At most N.
+  // A histogram of how many steps a message was behind the worker that got it, which is at most N.
   const StalenessHistogram& lateness() const { return lateness_; }
   // The number of steps for which the worker has begun to push.
   uint32_t steps(WorkerId worker) const { return member(worker).steps; }
@@ -96,6 +105,7 @@ class PushSum final : public Strategy {
     uint32_t step = 0, chunk = 0;
     friend auto operator<=>(const Position&, const Position&) = default;
   };
+  // The state of one worker of this node.
   struct Member {
     std::vector<double> masses;  // by chunk
     uint32_t steps = 0;
@@ -103,7 +113,7 @@ class PushSum final : public Strategy {
     int64_t asked = -1;                 // the latest step of all messages received
     std::map<WorkerId, Position> next;  // by sender: the chunk that will arrive next
     std::vector<Pushed> open;           // chunks that are not yet acknowledged
-    std::optional<Pushed> due;          // a push to acknowledge once its own are
+    std::optional<Pushed> due;          // a received push to acknowledge once its own are
 
     bool has_open_push() const { return unsent.step < steps || !open.empty(); }
   };
@@ -125,7 +135,8 @@ class PushSum final : public Strategy {
   // Whether the window lets the worker send Member::unsent to all its receivers.
   bool may_send(const Member& m, WorkerId worker) const;
   void send_window(WorkerId worker, Outbox& out);
-  // These three send the chunk Member::unsent.
+  // These three send the chunk Member::unsent: to all its receivers, to those that get it
+  // uncompressed, and to those that get it compressed. `part` is the fraction of x in one share.
   void send_shares(WorkerId worker, Outbox& out);
   void send_plain_shares(WorkerId worker, std::span<const WorkerId> to, float part, double mass,
                          Outbox& out);
@@ -138,7 +149,7 @@ class PushSum final : public Strategy {
   void ack(const Pushed& head, Outbox& out);
   void release(WorkerId worker, Outbox& out);  // lets the worker continue
 
-  ReplicaGroupLinks links_;
+  ReplicaGroupLinks links_;      // the approximate copies c of the links that use compression
   std::vector<Graph> graphs_;    // for steps 0, 1, ..., then again from the first
   std::vector<Member> members_;  // of the local workers
   std::vector<float> model_;     // of the chunk that is being encoded

@@ -10,9 +10,10 @@
 // flight to each owner, and the next chunk is sent when the mean of an earlier one arrives. The
 // data in use thus stay in the CPU caches however long the vector is.
 //
-// One all-reduce is called a *round*. In the lane kLaneOfRounds, a node that begins a round sends
-// something to every other node. This is how a node whose workers have all run out of work learns
-// that it must take part; see wanted().
+// One all-reduce is called a *round*. Reductions that run at the same time are told apart by a
+// number in each message, their *lane*. In the lane kLaneOfRounds, which averages the model during
+// training, a node that begins a round sends a message to every other node. This is how a node
+// whose workers have all run out of data learns that it must take part; see wanted().
 //
 // With a codec (lossy compression), both the parts and the means are encoded, so a value is encoded
 // twice whatever the number of nodes. The owner also uses the decoded mean, so that all nodes stay
@@ -42,20 +43,20 @@ class Reduction {
   static constexpr size_t kShort = 24 << 10;
   static constexpr size_t kShortEncoded = 2 << 10;
 
-  // `place` holds this node's number and the number of nodes. `lane` is a number in each message
-  // that distinguishes reductions that run at the same time. `codec` must outlive this object, or
-  // be nullptr for plain floats. `chunk_floats` is the number of floats in a message.
+  // `place` holds this node's number and the number of nodes. `floats` is the length of the vector.
+  // `codec` must outlive this object, or be nullptr for plain floats. `seed` is for the codec's
+  // random choices. `chunk_floats` is the number of floats in a message.
   Reduction(const Place& place, uint32_t lane, size_t floats, const Codec* codec = nullptr,
             uint64_t seed = 0, size_t chunk_floats = kChunk);
 
-  // Begins the next round with this node's part. The mean is the sum of all nodes' values divided
-  // by the sum of their weights; values with weight 0 are ignored. The caller must not touch
-  // `values` until the round is complete, when they hold the mean. Returns true if it completes
-  // immediately.
+  // Begins the next round with this node's vector, and appends the messages to send to `out`. The
+  // mean is the sum of all nodes' values divided by the sum of their weights; values with weight 0
+  // are ignored. The caller must not touch `values` until the round is complete, when they hold the
+  // mean. Returns true if it completes immediately.
   bool begin(std::span<float> values, double weight, Outbox& out);
-  // From now on each node passes a mean to begin(), and not a sum, and the means are weighted in
-  // double precision. That is slower, but nothing can overflow, and a value that is equal on all
-  // nodes stays as it is. REQUIRES: there is no codec.
+  // From now on each node passes begin() values that it has not multiplied by their weight, and the
+  // weighted mean of these is computed in double precision. That is slower, but nothing can
+  // overflow, and a value that is equal on all nodes stays as it is. REQUIRES: there is no codec.
   void combine_means_exactly() { combines_means_ = true; }
   bool busy() const { return busy_; }
 
@@ -66,13 +67,14 @@ class Reduction {
   // round that the node has begun. Throws std::runtime_error for an invalid message.
   bool on_message(const Envelope& message, Outbox& out);
 
-  // Lists the round number and the state of the codec for a checkpoint. REQUIRES: !busy().
+  // Registers the round number and the state of the codec in `fields`, the list of what a
+  // checkpoint saves and restores. REQUIRES: !busy().
   void state(StateFields& fields);
 
   // Called when no further round follows. Adds the residuals of a biased codec, which are the
-  // errors that it has not sent yet, to `sum`, which is laid out like the values. The residuals of
-  // means are multiplied by the sum of the weights. The messages of an incomplete round count as
-  // not sent. Returns false if there is no biased codec.
+  // errors that it has not sent yet, to `sum`, which is laid out like the values. The residuals
+  // that come from encoding means, and not parts, are multiplied by the sum of the weights. The
+  // messages of an incomplete round count as not sent. Returns false if there is no biased codec.
   bool drain_residual(std::span<float> sum);
 
   uint32_t round() const { return round_; }  // the current one, or the next
@@ -116,7 +118,7 @@ class Reduction {
 
   const Place place_;
   const uint32_t lane_;
-  const uint32_t owners_;  // the first nodes, which own a block each
+  const uint32_t owners_;  // how many nodes own a block; they are the first ones
   const bool is_short_;
   const size_t ahead_;  // the window, in chunks
   const Codec* const codec_;

@@ -1,5 +1,6 @@
-// Loads libcurl when it is first used. It is not linked, because only the etcd client needs it, and
-// it depends on 25 other libraries.
+// Loads libcurl when it is first used. It is not linked, because it depends on 25 other libraries,
+// and only the etcd client needs it. That client stores the list of a job's nodes in etcd, if the
+// user has set `cluster.etcd`.
 #pragma once
 
 #include <curl/curl.h>
@@ -12,7 +13,7 @@
 
 namespace hemiola::net {
 
-// Throws Error if this machine has no libcurl.
+// The address of the libcurl function `name`. Throws Error if this machine has no libcurl.
 inline void* curl_function(const char* name) {
   static void* const library = [] {
     void* usual = ::dlopen("libcurl.so.4", RTLD_NOW | RTLD_LOCAL);
@@ -31,7 +32,8 @@ inline void* curl_function(const char* name) {
 
 namespace hemiola::net {
 
-// Sets the options that all connections to etcd have in common.
+// Sets the options that all connections to etcd have in common. `access` names the files for TLS:
+// the certificate authority, and this client's certificate and private key.
 inline void set_connection_options(CURL* curl, const EtcdAccess& access) {
   constexpr long kConnectMs = 1000;
   const auto set = HEMIOLA_CURL(easy_setopt);

@@ -9,13 +9,14 @@ namespace hemiola::net {
 struct EtcdAccess {
   std::string endpoints;  // "https://a:2379,https://b:2379": members of one cluster
 
-  // PEM files, for https:// only.
-  std::string ca;    // has signed the members' certificates; empty: the system's authorities
-  std::string cert;  // this client's certificate; empty: it shows none
+  // Paths of PEM files, which are used only with https:// endpoints.
+  std::string ca;    // the authority that signed the members' certificates; empty: the system's
+  std::string cert;  // this client's certificate; empty: the client presents none
   std::string key;   // the private key of `cert`
 };
 
-// Splits "http://a:2379/, http://b:2379", and drops slashes at the end. Throws Error.
+// Splits a list such as "http://a:2379/, http://b:2379" into addresses, and drops their trailing
+// slashes. Throws Error if the list is malformed.
 std::vector<std::string> etcd_endpoints(const std::string& list);
 
 // Throws Error if the settings contradict each other or a file cannot be used. It does not

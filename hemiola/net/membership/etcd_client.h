@@ -21,7 +21,7 @@ namespace hemiola::net {
 
 // Each call tries the members of the etcd cluster in turn and blocks until one answers. If all
 // fail, it returns nullopt and why() gives the reasons. Only one thread may use a client, but
-// another may set *ended to cancel a call.
+// another may cancel a call by setting the flag `ended` that was passed to the constructor.
 class EtcdClient {
  public:
   // Throws Error if the endpoints are not a list of addresses.
@@ -36,7 +36,7 @@ class EtcdClient {
                            int64_t lease);
 
   // Creates a lease and returns its id. etcd deletes keys with this lease when nobody has renewed
-  // it for `lasts`.
+  // the lease for the time `lasts`.
   std::optional<int64_t> lease(std::chrono::seconds lasts);
   bool renew(int64_t lease);
 

@@ -11,7 +11,9 @@
 
 namespace hemiola::net {
 
-// Another thread may set *ended to cancel a call. Throws Error if the endpoints are malformed.
+// `access` has the addresses of the etcd servers and the TLS files, and `key` is the name of the
+// key. Another thread may set *ended to cancel a request to etcd that is in progress. Throws Error
+// if the addresses are malformed.
 std::unique_ptr<SharedKey> key_in_etcd(const EtcdAccess& access, const std::string& key,
                                        const std::atomic<bool>* ended);
 

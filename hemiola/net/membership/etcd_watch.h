@@ -19,13 +19,14 @@ namespace hemiola::net {
 // Only one thread may use an EtcdWatch, except for wake().
 class EtcdWatch {
  public:
+  // `access` says how to reach the members (servers) of the etcd cluster.
   EtcdWatch(const EtcdAccess& access, const std::string& key);
   ~EtcdWatch();
 
   // Returns when the key may have changed, when the time `most` has passed, or if wake() was called
   // since the previous wait().
   void wait(std::chrono::milliseconds most);
-  // From any thread.
+  // Makes the current or the next wait() return. Any thread may call it.
   void wake();
 
   // True while the watch is established with a member of the etcd cluster.
@@ -39,7 +40,7 @@ class EtcdWatch {
 
   const std::vector<std::string> endpoints_;
   const std::string question_;  // the body of the watch request
-  size_t at_ = 0;               // the member to ask next
+  size_t at_ = 0;               // the index in `endpoints_` of the member to ask next
   std::unique_ptr<Stream> stream_;
   std::chrono::steady_clock::time_point again_;  // do not connect before this
   std::atomic<bool> woken_{false};

@@ -1,22 +1,25 @@
-// Implements the membership store (membership_store.h) in etcd or in a shared folder. The
-// *membership* is the list of a job's nodes. It serves jobs that a system such as Slurm or
-// Kubernetes has started, where no process of Hemiola outlives the nodes. The two variants differ
-// only in how they provide a key with compare-and-swap and leases (shared_key.h).
+// Implements the membership store (membership_store.h), the service that holds a job's
+// *membership*, in etcd or in a shared folder. The membership is the list of the job's current
+// nodes, its *members*. This store serves jobs that a system such as Slurm or Kubernetes has
+// started, where no process of Hemiola outlives the nodes. The two variants differ only in how they
+// provide a key with compare-and-swap and leases (shared_key.h).
 //
-// One key holds the membership in the form of encode_membership(), and is changed by
-// compare-and-swap on its revision. The key has a *lease*, which deletes it unless somebody renews
-// it in time. The members do that, so when all of them have failed, the key soon expires and the
-// job can start afresh. After a graceful shutdown, the key records for one day that the job has
-// ended; the first membership of a new run may replace that.
+// One key holds the membership as serialised by encode_membership(). A node *proposes* a new
+// membership by a compare-and-swap on the key's revision (version number). The key has a *lease*,
+// which deletes it unless somebody renews it in time. The members do that, so when all of them have
+// failed, the key soon expires and the job can start afresh. After a graceful shutdown, the key
+// records for one day that the job has ended; the first membership of a new run (execution) of the
+// job may replace that.
 //
-// Values are signed with the job's secret (membership_signer.h). A value that is not authentic is
-// treated like a missing key, because whoever can write the key can also delete it. In both cases
-// the store reports that it holds no membership, and the node that coordinates the job stores it
-// again (ClusterStateMachine::restore_membership). That repair is a compare-and-swap like any other
-// proposal of a membership, so only one of several competing repairs and proposals succeeds. A
-// process that may have missed a change of the membership waits longer than the others before it
-// reports that the key is gone. This keeps a node that has been removed in the meantime from
-// restoring its outdated membership while the members are still running.
+// Values are signed with the job's secret, a password that its nodes share (membership_signer.h). A
+// value that is not authentic is treated like a missing key, because whoever can write the key can
+// also delete it. In both cases the store reports that it holds no membership, and the node that
+// coordinates the job stores it again (ClusterStateMachine::restore_membership). That repair is a
+// compare-and-swap like any other proposal of a membership, so only one of several competing
+// repairs and proposals succeeds. A process that may have missed a change of the membership waits
+// longer than the others before it reports that the key is gone. This keeps a node that has been
+// removed in the meantime from restoring its outdated membership while the members are still
+// running.
 #pragma once
 
 #include <cstdint>
@@ -34,7 +37,7 @@ namespace hemiola::net {
 struct ExternalStorePlace {
   EtcdAccess etcd;
   std::string folder;       // used if `etcd` has no endpoints
-  MembershipSigner signer;  // also names the key
+  MembershipSigner signer;  // signs the values, and also provides the name of the key
   uint64_t instance = 0;    // distinguishes the successive processes of one node
 };
 
@@ -42,15 +45,17 @@ struct ExternalStorePlace {
 // for which a new node waits to join.
 inline constexpr int kMembershipLeaseSeconds = 40;
 
-// Throws Error as check_etcd_access() does.
+// Throws Error if the settings for etcd contradict each other or one of its TLS files cannot be
+// used (check_etcd_access()).
 std::unique_ptr<MembershipStore> external_membership_store(const ExternalStorePlace& place);
 
 // Reads the key once. Returns nullopt if the store does not answer, and a membership whose
 // generation (sequence number) is 0 if there is no authentic one.
 std::optional<Membership> membership_stored_in(const ExternalStorePlace& place);
 
-// Waits for an answer. Returns an error message if none comes within `within_s`. Throws
-// Error if waiting cannot help, because a certificate is rejected or the folder cannot be written.
+// Waits until the store answers. Returns an error message if it does not within `within_s` seconds.
+// Throws Error if waiting cannot help, because a certificate is rejected or the folder cannot be
+// written.
 [[nodiscard]] std::optional<std::string> wait_for_store(const ExternalStorePlace& place,
                                                         double within_s);
 

@@ -1,13 +1,14 @@
-// A shared key, which is one value that is replaced by compare-and-swap (shared_key.h), in a folder
-// that all machines of a job have mounted.
+// Implements a SharedKey (shared_key.h) in a folder that all machines of a job have mounted. Like a
+// key in etcd, a SharedKey is one value that processes read and replace by compare-and-swap. Jobs
+// store the list of their current nodes in one.
 //
 // Locks are unreliable on network file systems, but link() is atomic on them: it fails if the name
 // exists, and the server decides that. So each write of the key is a file whose name is its
-// revision (the number of the write), and the highest one counts. To replace revision 7, a process
-// writes a temporary file and links it to the name 8, which only one process can do. The files are
-// never removed, because a slow process could otherwise create a revision for the second time. A
-// client's cache may delay what a process reads, but a write that is based on an outdated read
-// fails.
+// revision (the number of the write), and the file with the highest revision holds the current
+// value. To replace revision 7, a process writes a temporary file and links it to the name 8, which
+// only one process can do. The files are never removed, because a slow process could otherwise
+// create a revision for the second time. The cache of the file system's client may delay what a
+// process reads, but a write that is based on an outdated read fails.
 //
 // A file begins with the duration of its lease, after which the value expires. The lease runs from
 // its modification time. Readers compare that time with the one that the file system gives to a
@@ -17,8 +18,9 @@
 //
 // If files are deleted, a reader likewise writes an empty value after the highest revision that it
 // has seen, so it never returns to an older value. Unlike etcd, however, a folder lets a writer
-// choose the revision. Somebody who may write to it could remove the files of one run and put them
-// back during the next. The key's own folder is therefore created for its owner only.
+// choose the revision. An attacker with write access could remove the files during one execution of
+// a job, and put them back during the next. The key's own folder is therefore created with
+// permissions only for the user who owns it.
 #pragma once
 
 #include <memory>

@@ -1,10 +1,11 @@
-// The messages on the Unix socket between a node and the service that stores the membership
-// (membership_store.h) when Hemiola's own launcher has started the nodes. A *membership* is the
-// list of the job's nodes, and its *generation* is its number.
+// The messages (*frames*) between a node and the service that stores the *membership*, which is the
+// list of the job's current nodes (membership_store.h). They are used when Hemiola's own launcher,
+// the process that starts the nodes, provides that service on a Unix socket. Each version of the
+// membership has a number, its *generation*.
 //
-// In both directions a frame consists of a length, a generation and a membership. In a node's
-// proposal of a new membership, the generation is that of the membership to replace; otherwise it
-// is the membership's own.
+// In both directions a frame consists of a length, a generation and a membership. A node sends a
+// frame to propose a new membership, and the generation is then that of the membership to replace.
+// The service sends a frame to report the stored membership, with that membership's own generation.
 #pragma once
 
 #include <functional>
@@ -14,6 +15,7 @@
 
 namespace hemiola::net {
 
+// Has the fields `after`, which is the frame's generation, and `membership`.
 using MembershipFrame = Outbox::Proposal;
 
 // Returns false if the other end has closed.
@@ -27,9 +29,10 @@ class MembershipFrameReader {
   bool read_from(int fd, const std::function<void(MembershipFrame)>& take);
 
  private:
+  // Passes the complete frames in `bytes_` to `take`. Returns false if one is invalid.
   bool take_all(const std::function<void(MembershipFrame)>& take);
 
-  std::string bytes_;
+  std::string bytes_;  // received, but not yet passed on as frames
 };
 
 }  // namespace hemiola::net

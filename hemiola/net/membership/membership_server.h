@@ -1,7 +1,7 @@
-// The serving end of the Unix socket at which nodes read the *membership*, the list of the job's
-// nodes, and propose new ones (membership_service_at() in membership_store.h). This class only
-// carries messages. The code that uses it decides on the proposals, or passes them on to the
-// process that does.
+// The server on the Unix socket at which nodes read the *membership*, the list of the job's nodes,
+// and propose a new membership. The client is membership_service_at() in membership_store.h. This
+// class only carries messages. The code that uses it decides on the proposals, or passes them on to
+// the process that does.
 #pragma once
 
 #include <poll.h>
@@ -25,6 +25,7 @@ inline bool replaces(const Outbox::Proposal& proposal, const Membership& stored)
 
 class MembershipServer {
  public:
+  // `client` is the file descriptor of the proposer, which can be passed to refuse().
   using OnProposal = std::function<void(const Outbox::Proposal&, int client)>;
 
   // Listens at `path`, and sends each new client the current membership. Throws Error.

@@ -1,19 +1,21 @@
-// Authenticates what a job stores in etcd or in a shared folder.
+// Authenticates the membership (the list of a job's nodes), which the job stores as the value of
+// one key in etcd or in a shared folder.
 //
-// Others may be able to write to the same place, and a forged membership (the list of the job's
-// nodes) could end the job or remove its nodes. Each value therefore begins with an HMAC-SHA256
-// that only processes with the job's secret can compute.
+// Others may be able to write to the same place, and a forged membership could end the job or
+// remove its nodes. Each value therefore begins with an HMAC-SHA256 that only processes with the
+// job's secret (a password that its nodes share) can compute.
 //
 // An HMAC of the content alone would still let a stranger write back an authentic old value, such
-// as "the job is over" from an earlier run. So the HMAC also covers the key's name and the two
-// numbers with which etcd identifies a write: the revision that created the key, and the key's
-// version, which counts the writes since then. Clients cannot choose these numbers and etcd never
-// repeats a pair, so a value is authentic only as the one write for which it was signed. A
-// folder gives less protection against old values (folder_key.h).
+// as "the job is over" from an earlier run (execution) of the same job. So the HMAC also covers the
+// key's name and the two numbers with which etcd identifies a write: the revision that created the
+// key, and the key's version, which counts the writes since then. Clients cannot choose these
+// numbers and etcd never repeats a pair, so a value is authentic only as the one write for which it
+// was signed. A folder gives less protection against old values (folder_key.h).
 //
 // Whoever reads the key's name or a value can test guesses of the secret against it. Both are
 // therefore derived with PBKDF2, which makes a guess far more expensive than one that is tested
-// against a recorded handshake (net/handshake.h).
+// against an intercepted handshake, with which two nodes authenticate their connection
+// (net/handshake.h).
 #pragma once
 
 #include <array>
@@ -31,8 +33,9 @@ class MembershipSigner {
   MembershipSigner(const std::string& job, const std::string& secret,
                    const std::string& rendezvous);
 
-  // The name of the key, hemiola/JOB/RUN/view. RUN differs between runs that differ in their secret
-  // or in their rendezvous, the address at which node 0 listens.
+  // The name of the key, hemiola/JOB/RUN/view, where JOB is the job's name and "view" is a fixed
+  // word for the membership. RUN is a hash that differs between runs that differ in their secret or
+  // in their rendezvous, the address at which node 0 listens.
   const std::string& key() const { return key_; }
 
   // Returns `content` with its HMAC, which is valid only as the next write after `replaced`, the

@@ -7,9 +7,9 @@
 // wins, and a node that cannot reach the store cannot form a membership. The store is needed only
 // when nodes join, leave or fail; otherwise training continues without it.
 //
-// This file has the interface, and the implementation that Hemiola's launcher (the process that
-// starts the nodes) provides on a Unix socket. external_store.h has the one in etcd or in a shared
-// folder.
+// This file has the interface, and an implementation as a service on a Unix socket, which Hemiola's
+// launcher (the process that starts the nodes) provides. external_store.h has the implementations
+// that use etcd or a folder on a shared file system.
 #pragma once
 
 #include <functional>
@@ -30,21 +30,24 @@ class MembershipStore {
   // Connects to the store. A separate thread then passes the events above to `tell`. Call this
   // once.
   virtual void start(std::function<void(Event)> tell) = 0;
-  // From any thread; does not block. A proposal is lost if the store cannot be reached.
+  // Asks the store to replace the membership, provided that the stored one still has the generation
+  // that the proposal names. Any thread may call this, and it does not block. A proposal is lost if
+  // the store cannot be reached.
   virtual void propose(Outbox::Proposal proposal) = 0;
   // Every node calls this when it exits because the job is over. The node that leads the job exits
-  // last, and then records in the store that the job is over (Membership::over), and whether it was
-  // `finished`. This blocks only briefly.
+  // last, and then records in the store that the job is over (Membership::over), and whether it has
+  // `finished` all its work. This blocks only briefly.
   virtual void job_over(NodeId /*self*/, bool /*finished*/) {}
 };
 
-// The launcher's service, which listens at the Unix socket `path`.
+// Returns a connection to the launcher's service, which listens at the Unix socket `path`.
 std::unique_ptr<MembershipStore> membership_service_at(const std::string& path);
 
-// Runs the service until the process is ended. It keeps the membership in memory and in the file
-// `path`.view, where a restarted service finds it. Throws Error if it cannot listen.
+// Runs the service until the process is ended. It keeps the membership in memory and in a file
+// whose name is `path` followed by ".view", where a restarted service finds it. Throws Error if it
+// cannot listen.
 [[noreturn]] void serve_membership_store(const std::string& path);
-std::string membership_file(const std::string& path);  // returns `path`.view
+std::string membership_file(const std::string& path);  // returns path + ".view"
 // The membership in that file, which is readable even while no service runs; failing that, the one
 // that the service holds. Returns nullopt if there is none yet.
 std::optional<Membership> membership_stored_at(const std::string& path);

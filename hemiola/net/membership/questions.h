@@ -1,5 +1,6 @@
 // A minimal request-response protocol between two processes on one machine. Each connection carries
-// one text in each direction, over a Unix socket that only its owner can reach.
+// one text in each direction, over a Unix socket. Clients are not authenticated, so the socket must
+// be in a folder that other users cannot access.
 #pragma once
 
 #include <functional>
@@ -10,6 +11,7 @@
 
 namespace hemiola::net {
 
+// The server's side. A *question* is the text of a request.
 class Questions {
  public:
   // Listens at the Unix socket `path`, and removes it on destruction. Throws Error.
@@ -19,7 +21,8 @@ class Questions {
   Questions& operator=(const Questions&) = delete;
 
   int fd() const { return listener_.get(); }  // readable when a question waits
-  // Answers all pending requests. A client that sends nothing delays this by up to 2 s.
+  // Answers all pending requests, each with what `answer` returns for its text. A client that sends
+  // nothing delays this by up to 2 s.
   void serve(const std::function<std::string(const std::string&)>& answer);
 
  private:
@@ -28,7 +31,7 @@ class Questions {
 };
 
 // The client's side: sends `question` and returns the answer. Returns nullopt if nobody listens at
-// `path`, and an empty string if no answer came in time.
+// `path`, and an empty string if no answer came within 2 s.
 std::optional<std::string> ask(const std::string& path, const std::string& question);
 
 }  // namespace hemiola::net

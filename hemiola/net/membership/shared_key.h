@@ -1,5 +1,6 @@
-// One value that processes on several machines read, and replace by compare-and-swap. This is all
-// that external_store.h needs from etcd or from a shared folder to store the list of a job's nodes.
+// One value that processes on several machines read, and replace by compare-and-swap. It is kept in
+// etcd or in a folder of a shared file system. external_store.h needs only this interface to store
+// the list of a job's nodes there.
 #pragma once
 
 #include <chrono>
@@ -15,6 +16,7 @@ struct KeyEntry {
   std::string value;
   int64_t revision = 0;  // of its last change
   int64_t lease = 0;  // the id of the lease with which it was written (SharedKey::lease); 0: none
+  // The revision at which the key was created.
   int64_t create_revision = 0;
   int64_t version = 0;  // the number of writes since the key was created
 };
@@ -26,22 +28,24 @@ class SharedKey {
   virtual ~SharedKey() = default;
 
   virtual std::optional<KeyEntry> get() = 0;
-  // Compare-and-swap: writes if the key still has this revision, and returns whether it did.
+  // Compare-and-swap: writes if the key still has this revision, and returns whether it did. The
+  // value is written with `lease`, or without a lease if that is 0.
   virtual std::optional<bool> swap(int64_t revision, const std::string& value, int64_t lease) = 0;
 
   // Creates a lease and returns its id. A value that is written with this lease disappears when
-  // nobody has renewed it for `lasts`.
+  // nobody has renewed the lease for the time `lasts`.
   virtual std::optional<int64_t> lease(std::chrono::seconds lasts) = 0;
   virtual void renew(int64_t lease) = 0;
 
-  // Returns when it is time to read the key again, or if wake() was called since the last time.
+  // Blocks until it is time to read the key again, because it has changed or a polling interval has
+  // passed. It also returns if wake() has been called since the previous wait().
   virtual void wait() = 0;
   virtual void wake() = 0;
 
-  // For messages: "etcd", or the folder.
+  // Where the key is kept, for error messages: "etcd", or the folder.
   virtual std::string name() const = 0;
   virtual std::string why() const = 0;
-  // After a call has failed: throws Error if the settings are at fault, so that waiting is futile.
+  // After a call has failed: throws Error if the settings are at fault, so that retrying is futile.
   virtual void throw_if_misconfigured() const = 0;
 };
 

@@ -1,5 +1,6 @@
-// Posts one worker's requests (calls.h) to the state machine that runs the protocol of the
-// parameter tables in the node's event loop, and measures how long the worker waits.
+// Posts one worker's *calls*, its requests to the parameter server (calls.h), and measures how long
+// the worker waits for them. They go to the state machine that runs the protocol of the parameter
+// tables (matrices whose rows are distributed over the nodes) in the node's event loop.
 //
 // A worker need not wait for most calls, so a few of each kind may be in flight. The call objects
 // are reused, because they hold long lists that would be expensive to allocate.
@@ -19,7 +20,8 @@ namespace hemiola::table {
 
 class CallPoster {
  public:
-  // `stats` has an element for each table.
+  // `tables` is the node's state of all tables, and `port` is the worker's interface to the event
+  // loop. `stats` has an element for each table.
   CallPoster(TableSet& tables, WorkerPort& port, std::vector<TableStats>& stats);
   // Waits for the calls in flight, and stores the updates that they have not delivered in the
   // TableSet, which outlives a change of the membership (the set of nodes).
@@ -27,21 +29,24 @@ class CallPoster {
 
   WorkerId worker() const { return port_.worker(); }
 
-  // These return a call to fill and post(). They may wait for an earlier one. A push carries
-  // updates, a flush passes on rows that were changed in place, and an intend announces rows that
-  // will be used soon. A push has at least `parts` empty parts, and waiting counts for `table`.
+  // These return a call to fill and post(). They may wait for an earlier one. A PushCall carries
+  // updates, a FlushCall reports the rows that the worker has changed directly through pointers,
+  // and an IntendCall announces rows that will be used soon. The PushCall has at least `parts`
+  // empty parts, each for the updates of one table. The time that next_push() waits is added to the
+  // statistics of `table`.
   PushCall& next_push(TableId table, size_t parts);
   FlushCall& next_flush();
   IntendCall& next_intend();
   // `clock` is the worker's clock: the number of steps that it has completed.
   void post(TableCall& call, Clock clock);
-  // Posts fetches from different tables as one call, and waits for it.
+  // Posts fetches (requests for rows) from different tables as one call, and waits for it.
   void fetch(std::span<FetchCall* const> calls, Clock clock);
 
   // Waits for the call, and adds the waiting time to the field `kind` of this table's statistics.
   void wait(TableCall& call, TableId table, Duration TableStats::*kind);
   // Returns when this node's cached copies of other nodes' rows contain this worker's pushes.
   void wait_for_pushes();
+  // Returns when all FlushCalls in flight are done.
   void wait_for_flushes();
 
  private:

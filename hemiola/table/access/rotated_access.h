@@ -1,7 +1,9 @@
-// A worker's access to a *rotated* table: one whose few large partitions move as a whole to the
-// node that needs them next, as in DSGD (rotation/rotation.h). Each key names a partition. A step
-// uses only a few partitions, so every access is a call to the event loop, which knows where they
-// are. table_access.h describes the methods.
+// A worker's access to a *rotated* table. That is a matrix of parameters which is cut into a few
+// large partitions, each of which moves as a whole to the node that needs it next, as in
+// distributed SGD for matrix factorisation (DSGD; see rotation/rotation.h). Each key names a
+// partition, so here a "row" is a whole partition. A step uses only a few partitions, so every
+// access is a request to the node's event loop, which knows where they are. table_access.h
+// describes the methods in full.
 #pragma once
 
 #include "hemiola/table/access/table_access.h"
@@ -13,18 +15,27 @@ class RotatedAccess final : public TableAccess {
   // `table` is the node's state of the table, and `calls` posts requests to the event loop.
   RotatedAccess(NodeTable& table, CallPoster& calls, TableStats& stats);
 
+  // Waits until the partitions are on this node, and copies them to `out`. It returns nullptr,
+  // which means that no request is left for the caller to wait for. `time`, here and below, has the
+  // number of steps that the worker has completed. `kind` is ignored.
   FetchCall* begin_pull(ReadTime time, ReadKind kind, std::span<const Key> keys,
                         RowTargets out) override;
   FetchCall* continue_pull() override { return nullptr; }
+  // prepare_push() waits until the partitions are on this node, and push() then adds `updates` to
+  // them. It ignores `step` (the learning rate) and `report` (work that is left for the event
+  // loop). reports_pushes() is false because there is never such work.
   void prepare_push(ReadTime time, std::span<const Key> keys) override;
   void push(std::span<const Key> keys, std::span<const float> updates, OptimizerStep step,
             TablePush* report) override;
   bool reports_pushes() const override { return false; }
+  // Waits until the partitions are on this node, and sets `out` to pointers to them. `access` says
+  // whether the worker will read or write them.
   void rows(ReadTime time, std::span<const Key> keys, Access access,
             std::span<float*> out) override;
   // Sets out[i] to 1 if this node currently owns partition keys[i], and otherwise to 0.
   void here(ReadTime time, std::span<const Key> keys, std::span<uint8_t> out) override;
-  // Returns the keys to prefetch, which are all of `keys` without repetitions.
+  // The worker will use `keys` soon. Returns those that the event loop should prefetch, which are
+  // all of them, without repetitions.
   std::vector<Key> keys_to_announce(std::span<const Key> keys) override;
   // The worker no longer uses the pointers that rows() has returned.
   void give_up_rows(RowUses&) override { holds_rows_ = false; }

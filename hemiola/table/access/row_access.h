@@ -1,10 +1,17 @@
 // A worker's access to a distributed parameter table whose rows are cached one by one
-// (row_service.h).
+// (row_service.h), and not moved between nodes in whole groups. Rows are addressed by keys, and
+// each is stored by one node, its owner.
 //
 // The worker looks for each row in the partitions (groups of rows) that its node owns, and then in
 // the node's cache. It asks the node's event loop to fetch only the remaining rows. The worker also
 // applies its pushes (updates) to the node's own rows itself, so the workers of a node do all this
-// in parallel. table_access.h describes the public methods.
+// in parallel.
+//
+// A *pull* copies rows to the worker, and returns a FetchCall if it must wait for the event loop.
+// rows() instead returns pointers, which the worker holds until give_up_rows(). here() tells which
+// rows are usable without waiting, and keys_to_announce() selects those of the keys needed soon
+// that the event loop must know about. A ReadTime says how fresh the rows must be. A table
+// `is_local` if all its rows are permanently on this node. table_access.h has the details.
 #pragma once
 
 #include "hemiola/table/access/table_access.h"
@@ -14,6 +21,8 @@ namespace hemiola::table {
 
 class RowAccess final : public TableAccess {
  public:
+  // `tables` is the node's state of all tables and `table` that of this one. `calls` posts requests
+  // to the event loop.
   RowAccess(TableSet& tables, NodeTable& table, CallPoster& calls, TableStats& stats);
   ~RowAccess() override;
 
@@ -34,29 +43,38 @@ class RowAccess final : public TableAccess {
   }
 
  private:
-  // Workers use the rows of this partition directly in the owner's storage, and not through the
-  // cache.
+  // Whether workers use the rows of this partition directly in the owner's storage, and not through
+  // the cache.
   bool is_in_place(uint32_t partition) const { return in_place_[partition] != 0; }
   // Whether the event loop must be told when this worker changes a row that this node owns, so that
-  // it can update the backup and other nodes' copies.
+  // it can update the row's backup on another node, and the cached copies whose nodes have
+  // subscribed to its changes.
   bool reports_changes() const {
     return tables_.place().nodes > 1 && (tables_.has_backups || table_.policy.has_subscriptions());
   }
-  // A pull that may wait copies this node's rows afterwards, when they are fresher.
+  // Whether a pull copies each row as soon as it has found it. That is done for local tables that
+  // are sparse, which means that they create rows on first use. A pull that may have to wait copies
+  // this node's rows after the wait, when they are fresher.
   bool copies_while_finding() const { return table_.is_local && table_.options.spec.sparse(); }
-  // Fills own_. With `creates` it may create missing rows.
+  // Looks the keys up among this node's own rows, and fills own_. With `creates` it may create
+  // missing rows.
   void find_own(std::span<const Key> keys, bool creates);
   void list_remote_keys(ReadTime time, std::span<const Key> keys);
   // Calls use(position, slot) for each remote key with a fresh copy, where `slot` is the copy's
   // index in the cache. Lists the others in `fetch_`.
   template <class Use>
   void find_copies(ReadTime time, Use&& use);
+  // The rows that the worker must wait for: those to fetch, and own rows that are *leased out*,
+  // which means that another node may change them and must first give them back.
   size_t missing_rows() const { return fetch_.keys.size() + fetch_.leased_out.size(); }
+  // Adds those rows to stats_.
   void count_fetched(ReadTime time);
-  // Reads parts of `pull_` until one has to wait for `fetch_`, and returns that.
+  // A long pull is done in parts. This reads parts of `pull_` until one has missing rows, and then
+  // returns `fetch_`. It returns nullptr when the pull is complete.
   FetchCall* pull_parts();
+  // Copies the fetched rows and this node's own rows of the current part.
   void finish_part();
-  // Fills updates_.
+  // Adds up the updates of each key that occurs several times in a push, and fills updates_.
   void sum_repeated(std::span<const float> updates);
 
   TableSet& tables_;
@@ -64,10 +82,10 @@ class RowAccess final : public TableAccess {
   RowCache& cache_;
   CallPoster& calls_;
   TableStats& stats_;
-  std::vector<uint8_t> in_place_;  // by partition
-  RowFinder finder_;
-  RowUses uses_;     // the rows to which the worker holds pointers
-  FetchCall fetch_;  // the request to the event loop for missing rows
+  std::vector<uint8_t> in_place_;  // by partition: is_in_place()
+  RowFinder finder_;               // looks up this node's own rows
+  RowUses uses_;                   // the rows to which the worker holds pointers
+  FetchCall fetch_;                // the request to the event loop for missing rows
   // What is left of the current pull.
   struct Pull {
     ReadTime time;
@@ -77,16 +95,16 @@ class RowAccess final : public TableAccess {
   } pull_;
 
   // Scratch space. Positions are those in the caller's list of keys.
-  std::span<const OwnedRow> own_;  // by position
-  std::vector<Key> remote_keys_;
-  std::vector<uint32_t> remote_positions_;
-  std::vector<uint32_t> slots_;
-  std::vector<uint32_t> fetched_positions_;
-  std::vector<const float*> updates_;  // by distinct key: the sum of its updates
-  std::vector<float*> sum_of_;         // by distinct key: its part of sums_, if it repeats
+  std::span<const OwnedRow> own_;            // by position: the row, if this node has it
+  std::vector<Key> remote_keys_;             // the keys whose rows are used through the cache
+  std::vector<uint32_t> remote_positions_;   // their positions
+  std::vector<uint32_t> slots_;              // their indices in the cache
+  std::vector<uint32_t> fetched_positions_;  // the positions of the keys in fetch_
+  std::vector<const float*> updates_;        // by distinct key: the sum of its updates
+  std::vector<float*> sum_of_;               // by distinct key: its part of sums_, if it repeats
   std::vector<float> sums_;
-  std::vector<float> initial_;
-  std::vector<float*> pointers_;
+  std::vector<float> initial_;    // the initial value of a row that does not exist yet
+  std::vector<float*> pointers_;  // receives the result of rows() in prepare_push()
 };
 
 }  // namespace hemiola::table

@@ -1,6 +1,9 @@
 // The part of a worker's parameter server Client (client.h) that belongs to one table. It runs in
 // the worker's thread, and does as much as it can without the node's event loop. Its methods are
 // those of Client, with keys and lengths already checked.
+//
+// A table is a matrix of parameters whose rows are addressed by keys and spread over the nodes. A
+// *pull* copies rows to the worker, and a *push* sends updates to them.
 #pragma once
 
 #include <memory>
@@ -25,17 +28,22 @@ class TableAccess {
   virtual ~TableAccess() = default;
 
   // A pull goes as far as it can without waiting, so that several tables can wait together. These
-  // two return the call that must be done before continue_pull(), or nullptr if `out` is complete.
+  // two return nullptr if all rows have been written to `out`. Otherwise they return a request for
+  // missing rows, which the event loop must complete before continue_pull() is called. `kind` says
+  // whether the node may subscribe to later changes of the rows, or takes only temporary copies.
   virtual FetchCall* begin_pull(ReadTime time, ReadKind kind, std::span<const Key> keys,
                                 RowTargets out) = 0;
   virtual FetchCall* continue_pull() = 0;
   // A push waits only in prepare_push(), which changes nothing. push() then takes the same keys,
-  // and leaves in `report` what the event loop has to do. That is nullptr unless reports_pushes().
+  // and leaves in `report` what the event loop has to do. `report` is nullptr unless
+  // reports_pushes(), which says whether pushes to this table need the event loop at all. `step`
+  // has the current learning rate for the table's optimizer.
   virtual void prepare_push(ReadTime time, std::span<const Key> keys) = 0;
   virtual void push(std::span<const Key> keys, std::span<const float> updates, OptimizerStep step,
                     TablePush* report) = 0;
   virtual bool reports_pushes() const = 0;
-  // Returns pointers to the rows, so that the worker can use them in place.
+  // Returns pointers to the rows, so that the worker can use them in place. `access` says whether
+  // it only reads them or also changes them.
   virtual void rows(ReadTime time, std::span<const Key> keys, Access access,
                     std::span<float*> out) = 0;
   // Sets out[i] to 1 if the row of keys[i] can be used without waiting, and otherwise to 0.
@@ -46,6 +54,7 @@ class TableAccess {
   // Ends the worker's use of the pointers from rows(), and moves the list of these rows into
   // `uses`, which must be empty.
   virtual void give_up_rows(RowUses& uses) = 0;
+  // Whether give_up_rows() has any rows to list.
   virtual bool holds_rows() const = 0;
 
   // A helper that finds the duplicates in a list of keys.

@@ -1,16 +1,18 @@
-// Decides which copies of other nodes' rows of parameters a node keeps in its cache. The node that
-// stores a row is its *owner*.
+// Decides which copies of other nodes' rows a node keeps in its cache. The rows are those of a
+// *table*, a matrix of parameters that is distributed over the nodes, and the node that stores a
+// row is its *owner*. A *slot* is the position of a copy in the cache.
 //
-// A temporary copy is dropped after the steps for which it was fetched. A *subscription*, which is
-// a copy that the owner keeps fresh, is dropped when no worker wants the row, or when it is
-// refreshed repeatedly without being read. When the cache exceeds its budget, the CLOCK algorithm
-// evicts copies that were not used lately. A copy's unsent changes go to the owner first, so
-// dropping it costs only a later fetch.
+// A *temporary* copy, which the owner does not update, is dropped after the training steps for
+// which it was fetched. A *subscription*, which is a copy that the owner keeps fresh, is dropped
+// when no worker is expected to use the row any more (WantedRows), or when it is refreshed
+// repeatedly without being read. When the cache exceeds its capacity, the CLOCK (second chance)
+// algorithm evicts copies that were not used lately. A copy's unsent changes go to the owner first,
+// so dropping it costs only a later fetch.
 //
 // Time is counted in ticks (ends of steps), summed over all workers that use the cache.
 //
-// A *lease* is a subscription whose holder is the only one to use the row, and may therefore delay
-// its changes.
+// A *lease* is a subscription of a node that is the only one to use the row, and that may therefore
+// delay sending its changes to the owner.
 #pragma once
 
 #include <map>
@@ -31,10 +33,12 @@ class CacheEvictor {
 
   // Keeps the temporary copy in this slot of the cache for the next `clocks` steps.
   void keep_for(uint32_t slot, int64_t clocks);
-  // Drops the copy as soon as possible, unless there is a reason to keep it.
+  // Checks whether the rules above still keep the copy, and if not, drops it as soon as it is no
+  // longer in use.
   void review(uint32_t slot);
   // The owner has refreshed a subscribed copy.
   void count_refresh(uint32_t slot);
+  // A worker has ended a step. Reviews the slots that are due.
   void tick();
   // A worker has given up its pointers to copies, so some of them may now be evicted.
   void note_unpinned() { size_of_next_search_ = 0; }
@@ -44,11 +48,13 @@ class CacheEvictor {
 
   // Sends the changes of the copies that were dropped, and ends their subscriptions.
   void tell_owners();
-  // Evicts down to the budget, and tells the owners.
+  // Evicts copies until the cache is within its capacity, and calls tell_owners().
   void finish();
 
  private:
+  // Whether the copy can be dropped safely at this moment.
   bool can_drop(const CacheEntry& copy) const;
+  // Whether the rules above no longer keep the copy.
   bool is_useless(const CacheEntry& copy) const;
   // Arranges for the slot to be reviewed at that tick.
   void schedule(uint32_t slot, int64_t tick);
@@ -65,8 +71,10 @@ class CacheEvictor {
   int64_t ticks_ = 0;
   // Slots to review, by tick. A slot may have another copy by then, which does no harm.
   std::map<int64_t, std::vector<uint32_t>> reviews_;
-  uint32_t hand_ = 0;               // of the CLOCK algorithm
-  size_t size_of_next_search_ = 0;  // a smaller cache is not searched for copies to evict
+  uint32_t hand_ = 0;  // the slot at which the CLOCK algorithm has stopped
+  // finish() looks for copies to evict only if the cache has at least this many. This avoids
+  // repeated searches while all copies are in use.
+  size_t size_of_next_search_ = 0;
   // By owner, the ended subscriptions that tell_owners() has yet to report.
   KeyLists unsubscribed_;
 };

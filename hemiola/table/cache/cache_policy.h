@@ -1,10 +1,21 @@
-// Decides how a table's rows are cached, given its consistency model (options/staleness.h) and its
-// placement, the policy for which nodes hold which rows (options/placement.h). All combinations use
-// the same protocol, and differ only in the answers below.
+// Decides how nodes cache the rows of a table (a matrix of parameters, each of whose rows is owned
+// by one node), given the table's consistency model (options/staleness.h) and its placement, the
+// policy for which nodes hold which rows (options/placement.h). All combinations use the same
+// protocol, and differ only in the answers below.
 //
 // A cached copy is *temporary* (the owner does not track it), a *subscription* (the owner keeps it
-// fresh), or a *lease* (the only subscription, whose holder may delay its changes). An *intent* is
-// a worker's announcement that it will use certain rows soon.
+// fresh), or a *lease* (the only subscription, whose holder may delay sending its changes to the
+// owner, so that the row has in effect moved). An *intent* is a worker's announcement that it will
+// use certain rows soon. A *clock* is one training step.
+//
+// These placements occur below:
+//
+//   static      rows stay with their owners, and are cached where they are used
+//   replicate   every node keeps copies of all rows, or of the `hot` most used ones
+//   intent      a row is leased to the only node that wants it; several such nodes get copies
+//
+// The others lease a row to the node that announced it last, and one of them also replicates the
+// most used rows.
 #pragma once
 
 #include "hemiola/table/messages.h"
@@ -23,6 +34,7 @@ class CachePolicy {
         is_eager_(rule_.push && !options.growth.any()) {}
 
   bool fits() const { return fits_; }
+  // Every node keeps copies of all rows.
   bool replicates_all() const {
     return placement_.kind == Placement::Kind::replicate && placement_.hot == Placement::kAll;
   }
@@ -53,25 +65,29 @@ class CachePolicy {
   int32_t longest_lead() const { return has_subscriptions() ? INT32_MAX : rule_.bound; }
 
   // For how many clocks a temporary copy is kept; 0: until it is evicted. Under lossy compression
-  // copies are kept, because dropping one costs a message with its accumulated rounding errors.
-  // Without a staleness bound, only the end of its lifetime makes a node fetch the row again.
+  // copies are kept, because a node that drops one must first send the owner the rounding errors
+  // that it has accumulated. Without a staleness bound, a node fetches a row again only when the
+  // lifetime of its copy has ended.
   int32_t lifetime_of_temporary() const {
     if (placement_.adapts() || !rule_.bounded()) return 1;
     return fits_ || lossy_ ? 0 : rule_.bound + 1;
   }
-  // Workers' changes of copies may wait for a few steps, so that repeated changes travel together.
+  // The workers' changes of cached copies may be held back for a few steps, so that repeated
+  // changes of a row are sent together.
   bool gathers_changes() const { return placement_.adapts() && !rule_.bounded(); }
 
  private:
   // Its `bound` is how many clocks stale a row may be, and `push` says that owners refresh copies
   // without being asked.
   const StalenessRule rule_;
-  // Its adapts() is true for every placement but "static", and moves() for those that lease rows.
+  // Its adapts() is true for every placement but "static", moves() for those that lease rows, and
+  // replicates() for those that copy some or all rows to every node.
   const Placement placement_;
-  const bool lossy_;
+  const bool lossy_;  // rows or updates are sent with lossy compression
   const bool fits_;
   // All copies are subscriptions. These need their rows to exist for as long as they last, so a
-  // table with GrowthLimits has only temporary copies.
+  // table that delays creating rows or lets unused ones expire (`options.growth`) has only
+  // temporary copies.
   const bool is_eager_;
 };
 

@@ -1,9 +1,10 @@
 // Finds the *hot* rows of a distributed parameter table: those that this node uses so often that it
 // should always have a copy of them.
 //
-// Counting every key would take memory in proportion to the table. This class uses the frequent
-// items algorithm of Misra and Gries instead: it has a fixed number of counters, and when they are
-// all taken, it lowers them and forgets those that reach zero. Counts also decay with time.
+// Counting the uses of every key (the number of a row) would take memory in proportion to the
+// table. This class uses the frequent items algorithm of Misra and Gries instead: it has a fixed
+// number of counters, and when they are all taken, it lowers them and forgets those that reach
+// zero. Counts also decay with time.
 #pragma once
 
 #include <span>
@@ -16,10 +17,12 @@ namespace hemiola::table {
 
 class HotRows {
  public:
-  // The `wanted` most used rows are hot. If `wanted` is Placement::kCounted (0), all rows whose use
-  // exceeds a threshold (kHotShare) are hot instead. There are never more than `limit`.
+  // `wanted` is the number of hot rows, and the most used ones are chosen. If it has the special
+  // value Placement::kCounted (0), all rows whose use exceeds a threshold (kHotShare) are hot
+  // instead. There are never more than `limit`.
   HotRows(uint32_t wanted, size_t limit);
 
+  // Counts one use of each of these rows.
   void count(std::span<const Key> keys);
   // Reports that a training step, also called a clock, has ended.
   void tick() { ++clocks_; }
@@ -30,12 +33,13 @@ class HotRows {
     std::vector<Key> hot;
     std::vector<Key> cold;
   };
-  // Chooses the hot rows anew if enough has been counted since the last time.
+  // Chooses the hot rows anew if enough uses have been counted since the last time. Otherwise the
+  // result is empty.
   Change reconsider();
 
  private:
-  // A row becomes hot when it is used in this share of the clocks, and stays hot down to the lower
-  // share, so that rows near the threshold do not oscillate.
+  // A row becomes hot when its uses per training step reach kHotShare, and stays hot until they
+  // fall below kColdShare, so that rows near the threshold do not oscillate.
   static constexpr double kHotShare = 0.02;
   static constexpr double kColdShare = 0.005;
 
@@ -43,12 +47,12 @@ class HotRows {
   void lower_counts(uint32_t subtrahend, uint32_t divisor);
 
   const bool by_threshold_;
-  const size_t most_;
-  KeyIndex counts_;
-  KeyIndex hot_;  // a set
-  double clocks_ = 0;
-  uint64_t counted_ = 0;
-  uint64_t window_ = 4096;  // so many keys are counted before the next choice
+  const size_t most_;       // the largest number of hot rows
+  KeyIndex counts_;         // a hash map from keys to their uses
+  KeyIndex hot_;            // the keys of the hot rows, used as a set
+  double clocks_ = 0;       // the number of steps, which decays like the counts
+  uint64_t counted_ = 0;    // uses since the last choice
+  uint64_t window_ = 4096;  // the next choice is made when counted_ reaches this
 };
 
 }  // namespace hemiola::table

@@ -2,12 +2,12 @@
 // when.
 //
 // Fetching a row too late makes a worker wait, and fetching it too early takes it from other nodes
-// or keeps a copy fresh for nothing. Workers may therefore announce rows as early as they like, and
-// this class decides when to act. Time is measured by the worker's clock, the number of steps that
-// it has completed. An intent is *active*, which means that its rows are fetched and kept, from
-// shortly before its first clock until its last. This head start, the *lead*, is the number of
-// clocks that the worker passes in two network round trips, with 99.99 % confidence (Renz-Wieland
-// et al., CIKM 2023).
+// or makes its owner send updates for a cached copy that nobody reads yet. Workers may therefore
+// announce rows as early as they like, and this class decides when to act. Time is measured by the
+// worker's clock, the number of steps that it has completed. An intent is *active*, which means
+// that its rows are fetched and kept, from shortly before its first clock until its last. This head
+// start, the *lead*, is a number of steps that the worker will not exceed during two network round
+// trips, with 99.99 % confidence (Renz-Wieland et al., CIKM 2023).
 #pragma once
 
 #include <map>
@@ -19,26 +19,29 @@
 namespace hemiola::table {
 
 struct Intent {
-  TableId table;
-  Clock first;
-  Clock last;  // the first clock at which it is over
-  std::vector<Key> keys;
+  TableId table;          // the matrix of parameters to which the rows belong
+  Clock first;            // the first clock at which the worker will use the rows
+  Clock last;             // exclusive: the first clock at which it no longer uses them
+  std::vector<Key> keys;  // the ids of the rows
 };
 
-// A close upper bound of the 0.9999 quantile of a Poisson variable.
+// A close upper bound of the 0.9999 quantile of a Poisson variable. The lead is computed from it,
+// by treating the number of a worker's steps in a given time as such a variable.
 int32_t poisson_quantile(double mean);
 
 // The intents for one table.
 class Intents {
  public:
-  // An intent becomes active at most `longest_lead` clocks before its first clock.
+  // `place` says which workers run on this node. An intent becomes active at most `longest_lead`
+  // clocks before its first clock.
   explicit Intents(const Place& place, int32_t longest_lead = INT32_MAX);
 
   void add(WorkerId worker, Intent intent);
-  // The worker has reached `clock`. Returns the intents that become active.
+  // The worker has reached `clock`. Removes and returns the intents that become active.
   std::vector<Intent> activate(WorkerId worker, Clock clock, Instant now);
-  // Keeps an active intent, so that expire() returns it when it is over.
+  // Takes back an intent that activate() has returned, so that expire() returns it when it is over.
   void keep(WorkerId worker, Intent intent);
+  // Removes and returns the kept intents whose `last` is at most `clock`.
   std::vector<Intent> expire(WorkerId worker, Clock clock);
 
   // How many clocks before its first clock an intent of this worker becomes active.
@@ -50,11 +53,11 @@ class Intents {
   using ByClock = std::map<int64_t, std::vector<Intent>>;
   struct Worker {
     Clock clock;
-    Instant since;  // when its clock last advanced
-    bool has_ticked = false;
-    double ns_per_tick = 0;  // the estimated duration of one of its steps
-    ByClock future;          // by first clock
-    ByClock active;          // by last clock
+    Instant since;            // when its clock last advanced
+    bool has_ticked = false;  // it has reported a clock before
+    double ns_per_tick = 0;   // the estimated duration of one of its steps
+    ByClock future;           // by first clock
+    ByClock active;           // by last clock
   };
 
   // Removes and returns the intents up to and including `clock`.
@@ -64,7 +67,7 @@ class Intents {
   const WorkerId first_worker_;
   const int32_t longest_lead_;
   std::vector<Worker> workers_;
-  double round_trip_ns_ = 0;
+  double round_trip_ns_ = 0;  // a moving average of the times given to took()
 };
 
 }  // namespace hemiola::table

@@ -1,13 +1,14 @@
-// A log of the pushes (batches of row updates) that this node has sent for one table. A push is
-// kept until the *owners* of its rows, the nodes that store them, report it *safe*, which means
-// that all their backups contain it too.
+// A log of the pushes (batches of row updates) that this node has sent for one table, which is a
+// matrix of parameters that is distributed over the nodes. A push is kept until the *owners* of its
+// rows, the nodes that store them, report it *safe*, which means that the backups of these rows on
+// other nodes contain it too.
 //
 // The log has two uses. If an owner fails, its backup may lack the latest pushes, so they are sent
-// again. And a row that arrives from its owner may lack our pushes that were still in flight, so
-// they are applied to it once more, which lets a worker read its own writes.
+// again. And a row that arrives from its owner may lack this node's pushes that were still in
+// flight, so they are applied to it once more, which lets a worker read its own writes.
 //
 // Pushes are numbered from 1, and the numbers continue across changes of the membership (the set of
-// nodes).
+// nodes). Each such change begins a new *generation*.
 #pragma once
 
 #include <deque>
@@ -21,18 +22,18 @@ namespace hemiola::table {
 // Refers to a *record*, the update of one row, in a push. The records of one row form a list, from
 // the latest to the earliest.
 struct RecordRef {
-  uint64_t push = 0;  // 0: none
-  uint32_t index = 0;
+  uint64_t push = 0;   // the push's number; 0: refers to nothing
+  uint32_t index = 0;  // the record's position in the push
 };
 
 class PushLog {
  public:
   struct Push {
-    PushHead head;
+    PushHead head;  // the header of its message, which includes its number
     Bytes records;
     std::vector<RecordRef> previous;  // for each record: the one before it for the same row
-    // The number of owners that have not yet confirmed it as received, and as safe. After a failure
-    // its rows may have several owners.
+    // The number of owners that have not yet confirmed it as received, and as safe. A push is first
+    // sent to one owner, but after a failure its rows may have several.
     uint32_t not_received_by = 0;
     uint32_t not_safe_at = 0;
   };
@@ -41,11 +42,13 @@ class PushLog {
   Push& append(PushHead head);
   // `bytes` of the push have been sent to this owner. Call it in the order of the numbers.
   void sent(Push& push, NodeId owner, size_t bytes);
+  // Records the numbers of the last pushes that `owner` has reported as received and as safe.
   void confirm(NodeId owner, PushStatus status);
 
   // nullptr if the push is no longer needed.
   const Push* find(uint64_t number) const;
   uint64_t last_number() const { return first_ + pushes_.size() - 1; }
+  // Whether all pushes up to and including `number` have been received, or are safe.
   bool is_received_through(uint64_t number) const { return number < first_not_received_; }
   bool is_safe_through(uint64_t number) const { return number < first_; }
 
@@ -57,7 +60,7 @@ class PushLog {
   // reports each push with sent() again, and ends with trim().
   void begin_generation(uint32_t nodes);
   std::deque<Push>& pushes_to_resend() { return pushes_; }
-  // Drops the oldest pushes, as far as no owner has to confirm them any more.
+  // Drops pushes from the front of the log, up to the first that an owner still has to confirm.
   void trim();
 
  private:

@@ -1,18 +1,20 @@
-// A node's copies of rows that other nodes own, which its workers share.
+// A node's cached copies of rows (vectors of parameters) that other nodes own. All workers of the
+// node share this cache. Each copy has an *entry* with its metadata, and an index maps the keys of
+// rows to entries.
 //
 // A copy has a *value*, which workers read and change in place, and usually a *base*: the value
-// that its owner knows, or will know when our pushes (messages with updates) have arrived. Their
-// difference has not been sent yet. A worker *pins* the copies to which it holds pointers, and
-// these are not evicted.
+// that its owner knows, or will know when our pushes (messages with updates) have arrived. The
+// difference between value and base is what has not been sent to the owner yet. A worker *pins* the
+// copies to which it holds pointers, and these are not evicted.
 //
 // Thread safety: only the event loop changes the index and the entries, under the exclusive lock if
-// the change concerns what workers read: the index, `state`, `complete` and the rounds. Workers
-// take the shared lock once for a list of keys. Values are protected by latches, which are
-// short-lived locks on rows.
+// the change concerns what workers read: the index, an entry's `state` and `complete`, and
+// `rounds_`. Workers take the shared lock once for a list of keys. Values are protected by latches,
+// which are short-lived locks on rows.
 //
 // An entry is *temporary* (the owner does not track it), *subscribed* (the owner refreshes it, in
-// batches called *rounds*), or *leased* (this node is the only subscriber, and may delay its
-// changes). A clock is a number of completed training steps.
+// batches called *rounds*), or *leased* (this node is the only subscriber, and may delay sending
+// its changes). A clock is a number of completed training steps.
 #pragma once
 
 #include <atomic>
@@ -28,18 +30,20 @@ namespace hemiola::table {
 
 struct alignas(16) CacheEntry {
   enum class State : uint8_t {
-    free,
-    invalid,  // it must be fetched before it is read
+    free,     // the entry is unused
+    invalid,  // the copy must be fetched before it is read
     temporary,
     subscribed,
     leased,
   };
 
   Key key;
-  RecordRef last_push;     // this node's last update of the row since the entry was made
-  int64_t keep_until = 0;  // for CacheEvictor; counts the steps of all workers of the node
-  Clock complete;          // it contains all updates of earlier clocks
-  Clock requested;         // the highest `complete` that a pull in flight has asked for
+  // Locates this node's last update of the row since the entry was made, in the log of its pushes.
+  RecordRef last_push;
+  // When CacheEvictor next checks whether to drop the copy, in steps of all workers of the node.
+  int64_t keep_until = 0;
+  Clock complete;   // the copy contains all updates of earlier clocks
+  Clock requested;  // the highest `complete` that an unanswered request has asked for
   NodeId owner;
   uint32_t pulls_in_flight = 0;  // unanswered requests to the owner for this row
   std::atomic<uint32_t> pins{0};
@@ -47,7 +51,7 @@ struct alignas(16) CacheEntry {
   State state = State::free;
   bool has_value = false;
   bool dirty = false;            // it may have unsent changes, and is listed for sending
-  bool announced = false;        // it was prefetched, so its next use will be announced ahead too
+  bool announced = false;        // it was prefetched, so workers will prefetch it next time too
   bool subscribing = false;      // a subscription or a lease has been requested
   uint8_t unused_refreshes = 0;  // how many refreshes in a row no worker has used
   float residual = 0;  // the largest rounding error that lossy compression has left unsent
@@ -60,8 +64,8 @@ class RowCache {
  public:
   static constexpr uint32_t kNoSlot = KeyIndex::kAbsent;
 
-  // What a copy costs: its floats, its entry, the index, and the entry in its owner's list of
-  // subscribers.
+  // The memory that a copy costs: its floats, its entry, its share of the index, and the entry in
+  // its owner's list of subscribers.
   static size_t bytes_per_row(uint32_t row_length, bool with_base);
 
   RowCache(uint32_t row_length, bool with_base, size_t capacity, uint32_t nodes);
@@ -93,6 +97,7 @@ class RowCache {
     __builtin_prefetch(&entry(slots[i + kPrefetchDistance]));
     prefetch_row(value(slots[i + kPrefetchDistance]), stride_);
   }
+  // The same for a loop that erases `slots`. It also loads a later key's place in the index.
   [[gnu::always_inline]] void prefetch_for_erasing(std::span<const uint32_t> slots,
                                                    size_t i) const {
     if (i + 2 * kPrefetchDistance >= slots.size()) return;

@@ -1,5 +1,5 @@
-// Sends pulls (requests for copies of rows) to the nodes that own the rows, and puts the rows that
-// arrive into the cache.
+// Sends pulls (requests for copies of rows of a distributed parameter table) to the nodes that own
+// the rows, and puts the rows that arrive into this node's cache, where each has a numbered *slot*.
 //
 // An arriving row must not undo this node's own updates. So the pushes (updates) that had not
 // reached the owner when it sent the row are applied to it again, and so are the local changes that
@@ -23,24 +23,29 @@ namespace hemiola::table {
 // The caller holds the cache's exclusive lock.
 class RowFetcher {
  public:
-  // `context` is shared by the node's table protocols. `wanted` and `intents` say which rows this
-  // node's workers will need. A table may have several caches, and `cache_number` selects one.
+  // `context` is shared by the node's table protocols. `sender` keeps this node's pushes, and
+  // `evictor` removes rows from the cache. `wanted` and `intents` say which rows this node's
+  // workers will need. A table may have several caches, and `cache_number` selects one.
   RowFetcher(Context& context, NodeTable& table, uint32_t cache_number, UpdateSender& sender,
              CacheEvictor& evictor, const WantedRows& wanted, Intents& intents);
 
-  // Pins the rows for the worker, which protects them from eviction, and counts those that it has
-  // to wait for in `call.missing`.
+  // Handles a worker's request for rows, and pulls those that are absent or too stale. Pins the
+  // rows, which protects them from eviction, and counts those that the worker has to wait for in
+  // `call.missing`.
   void fetch(FetchCall& call);
   // Requests other nodes' rows that will be used during the next `clocks` clocks. `mode` says
-  // whether the owner keeps the copies fresh. If it does not, they will contain all updates of
-  // clocks below `needed`. It stops early if too much of the cache is waiting for rows.
+  // whether the owner keeps the copies fresh by sending their changes, which is called a
+  // *subscription*. If it does not, they will contain all updates of clocks below `needed`. The
+  // function stops early if too much of the cache is waiting for rows.
   void prefetch(std::span<const Key> keys, CopyMode mode, Clock needed, int64_t clocks);
   // Called when a worker has ended a step. Gives the owners that keep copies fresh a *credit*: the
   // permission to send one more *round*, or batch, of refreshed rows.
   void send_credits();
 
   // These handle an owner's messages (messages.h): rows, the end of a round, and a grant of leases
-  // (the right to delay changes of these rows). on_rows() returns false for a malformed message.
+  // (the right to change these rows without telling the owner at once). After a round, the
+  // subscribed copies contain all updates of clocks below `complete`. on_rows() returns false for a
+  // malformed message.
   bool on_rows(NodeId owner, const RowsHead& head, std::span<const std::byte> rows);
   void on_round(NodeId owner, Clock complete);
   void on_grant(std::span<const Key> keys);
@@ -77,19 +82,22 @@ class RowFetcher {
   std::vector<Draft> drafts_;    // by owner
   std::vector<NodeId> drafted_;  // the owners that have a draft
   uint32_t last_request_ = 0;
-  // With the setting sync.placement = static, a pull is answered as a whole and without keys. This
-  // holds the cache slots of each such pull, by the number of the request.
+  // If rows never move between nodes (the setting sync.placement = static), a pull is answered as a
+  // whole and without their keys. This holds the cache slots of each such pull, by the number of
+  // the request.
   std::unordered_map<uint32_t, std::vector<uint32_t>> pulls_;
   size_t rows_in_flight_ = 0;
   std::vector<std::vector<Waiting>> waiting_;  // by owner
 
+  // Whether this node has no subscription at an owner, has yet to send it a credit, or has sent
+  // one.
   enum class Credit : uint8_t { no_subscription, owed, given };
   std::vector<Credit> credits_;  // by owner
   std::vector<NodeId> owed_credits_;
 
   // The owner and the start of the pull whose round trip is being measured.
   std::optional<std::pair<NodeId, Instant>> timed_pull_;
-  RowPacker packer_;
+  RowPacker packer_;  // decodes rows from their form in messages
   std::vector<float> scratch_;
 };
 

@@ -1,10 +1,12 @@
-// The rows of one table that this node's workers will use soon, or use all the time. This decides
-// which cached copies of other nodes' rows the node keeps, and which leases (rights to change a row
-// without telling the node that owns it). It does not apply if the table's *placement*, its policy
-// for copying and moving rows (options/placement.h), is "static".
+// The rows of one distributed parameter table that this node's workers will use soon, or use all
+// the time. This decides which cached copies of other nodes' rows the node keeps, and which leases
+// (rights to change a row without telling the node that owns it). It does not apply if the table's
+// *placement*, its policy for copying and moving rows (options/placement.h), is "static", under
+// which rows never move.
 //
-// A row is wanted while an *intent*, a worker's announcement of its use, is active (intents.h), or
-// while it is *hot*, that is, among the most used rows (hot_rows.h).
+// A row is wanted while an *intent* for it is active. An intent is a worker's announcement that it
+// will use the row (intents.h). A row is also wanted while it is *hot*, that is, among the most
+// used rows (hot_rows.h).
 #pragma once
 
 #include <optional>
@@ -16,15 +18,17 @@ namespace hemiola::table {
 
 class WantedRows {
  public:
+  // `policy` says how the table is cached. At most half of the `cache_capacity` rows may be hot.
   WantedRows(const CachePolicy& policy, const Placement& placement, size_t cache_capacity)
       : shares_(policy.shares_wanted_rows()) {
     if (policy.has_hot_rows()) hot_rows.emplace(placement.hot, cache_capacity / 2);
   }
 
+  // An intent for the rows with these keys (row numbers) becomes active.
   void begin_intent(std::span<const Key> keys) {
     for (const Key key : keys) ++intents_.find_or_insert(key, 0);
   }
-  // Returns the keys that are no longer wanted.
+  // Ends that intent. Returns the keys that are no longer wanted.
   std::vector<Key> end_intent(std::span<const Key> keys) {
     std::vector<Key> unwanted;
     for (const Key key : keys) {
@@ -37,10 +41,11 @@ class WantedRows {
 
   bool is_hot(Key key) const { return hot_rows && hot_rows->is_hot(key); }
   bool is_wanted(Key key) const { return intents_.find(key) != KeyIndex::kAbsent || is_hot(key); }
-  // This node keeps using the row even if another one wants it, so the other node gets no lease.
+  // Whether this node keeps using the row even if another one wants it, so the other node gets no
+  // lease.
   bool must_share(Key key) const { return shares_ ? is_wanted(key) : is_hot(key); }
 
-  std::optional<HotRows> hot_rows;
+  std::optional<HotRows> hot_rows;  // empty unless the placement keeps copies of hot rows
 
  private:
   // Whether an intent is enough to keep the row when another node wants it too.

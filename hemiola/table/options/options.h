@@ -1,10 +1,14 @@
 // The options of one distributed table (a matrix of parameters): its shape, how stale a read may be
 // (staleness.h), where its rows live (placement.h), and how they are compressed. All nodes must use
-// the same options.
+// the same options. Each row has an *owner*, the node that stores it, and may have *backups* on
+// other nodes in case the owner fails. Other nodes cache *copies* of the row, and send their
+// updates to the owner in *pushes*. A *partition* is a group of rows that is owned, backed up and
+// moved as a unit.
 //
-// Under *rotation* (as in DSGD) the engine moves whole partitions of a table to the node that needs
-// them, instead of single rows. It does so by storing each partition as one long row of a physical
-// table, and TableOptions::rotated describes how such a row maps to the rows of the model.
+// Under *rotation* (as in DSGD, the distributed SGD of Gemulla et al.) Hemiola moves whole
+// partitions of a table to the node that needs them, instead of single rows. It does so by storing
+// each partition as one long row of a physical table, and TableOptions::rotated describes how such
+// a row maps to the rows of the model.
 #pragma once
 
 #include <optional>
@@ -23,13 +27,14 @@ namespace hemiola {
 enum class Sabotage : uint8_t {
   none,
   // Copies and updates:
-  refresh_overwrites,  // a row that arrives overwrites the unsent changes of its copy
-  replay_skipped,      // pushes in flight are not applied to a row that arrives
+  refresh_overwrites,  // a row from its owner overwrites the unsent changes of its copy
+  replay_skipped,      // a node does not reapply its pushes in flight to a row from the owner
   bound_off_by_one,    // a read accepts a copy that is one step too old
   applied_twice,       // some pushes are applied twice
   acked_but_lost,      // some pushes are acknowledged but not applied
-  residual_forgotten,  // the part of an update that a lossy coding drops is never sent
-  // Leases (a node's right to change a row without telling its owner) and rotation:
+  residual_forgotten,  // the part of an update that lossy compression drops is never sent
+  // Leases and rotation. A *lease* is the right of one node, its *holder*, to change a row without
+  // telling the owner, until the owner *recalls* the row:
   recall_skipped,    // the owner serves a leased row, and leases it again, without recalling it
   write_back_lost,   // a holder gives up a row without sending its changes
   write_back_twice,  // a holder sends the changes of a recalled row twice
@@ -38,19 +43,22 @@ enum class Sabotage : uint8_t {
   backup_skipped,        // changed rows are not sent to their backup, but reported safe
   resent_push_repeated,  // a partition applies resent pushes that it already contains
   resend_skipped,        // pushes that were not safe are not sent again
-  stale_copy_wins,       // of two copies of a partition the older one becomes the owner's
+  stale_copy_wins,       // a partition's new owner gets the older of two surviving versions
   handover_incomplete,   // a partition changes its owner without its last changes
   dropped_too_soon,      // an old backup is dropped before the new one is complete
 };
 
-// Keeps a sparse table from storing a row for every key that it has ever seen. The rows of such a
-// table end with one more float, the *growth column* (store/row_format.h).
+// Keeps a sparse table, in which every 64-bit number is a key, from storing a row for every key
+// that it has ever seen. The rows of such a table end with one more float, the *growth column*,
+// which tracks how many more pushes a row needs to be created, or since when it has not been
+// updated (store/row_format.h).
 struct GrowthLimits {
-  // Up to this number, counts stay exact in the bf16 of compressed rows.
+  // The largest admit_after. Counts up to it stay exact when rows are compressed to bf16.
   static constexpr uint32_t kMostPushesToAdmit = 255;
 
-  uint32_t admit_after = 1;   // pushes to a key, the last of which creates its row
-  uint64_t expire_after = 0;  // steps without an update, after which a row may go; 0: never
+  uint32_t admit_after = 1;  // a row is created (*admitted*) by this many pushes to its key
+  // A row may be removed after this many steps without an update; 0: never.
+  uint64_t expire_after = 0;
 
   bool any() const { return admit_after > 1 || expire_after > 0; }
   // The floats that the limits add to the end of each row (store/row_format.h).
@@ -58,7 +66,7 @@ struct GrowthLimits {
 };
 
 struct TableOptions {
-  TableSpec spec;
+  TableSpec spec;  // its name, shape and initial values
   StalenessRule staleness;
   Placement placement;
   GrowthLimits growth;
@@ -73,12 +81,13 @@ struct TableOptions {
 
   // The least time between two backups of changed rows, so that repeated changes of a row travel
   // together. Without a staleness bound (async) it is also the least time between two refreshes of
-  // cached copies, unless the placement is "static". Keep it short: nodes that change a frequently
-  // used row without seeing each other's changes overshoot.
+  // cached copies, unless the placement is "static", under which rows never move and a node caches
+  // only those that it uses. Keep it short: nodes that change a frequently used row without seeing
+  // each other's changes all correct the same error, and together move the row too far.
   Duration pace = milliseconds(10);
   // After a change of the membership (the set of nodes), workers wait until a table of up to this
-  // size is spread evenly over the nodes and backed up. The partitions of a larger table are copied
-  // while they train.
+  // many bytes is spread evenly over the nodes and backed up. The partitions of a larger table are
+  // copied while the workers train.
   size_t large_bytes = size_t{16} << 20;
   Sabotage sabotage = Sabotage::none;
 
@@ -86,8 +95,8 @@ struct TableOptions {
   // model, that is, many of the model's rows one after the other. See in_partitions(), and
   // rotation/rotation.h for how they move.
   struct Rotated {
-    TableSpec of;
-    RowPartitions partitions;
+    TableSpec of;              // the table of the model
+    RowPartitions partitions;  // the range of its rows that this table holds, and how it is divided
   };
   std::optional<Rotated> rotated = {};
 

@@ -1,22 +1,24 @@
-// Placement: which nodes besides its owner hold a row, and for how long.
+// The rows of a parameter table (a matrix, such as one of embeddings) are spread over the nodes.
+// The table's *placement* decides which other nodes hold a row, and for how long.
 //
 // A remote access costs far more than a local one, and the best remedy depends on how a model uses
-// its rows. All placements share one mechanism. A row has exactly one owner. The *hottest* rows are
-// those that are used most. A node announces which rows it will use, which is called an *intent*
-// (cache/intents.h), and then either gets copies that are kept fresh while the intent lasts, or the
-// rows *move* to it. A move is a lease: the node changes the row as if it were its own, until the
-// owner recalls it for another node.
+// its rows. All placements share one mechanism. A row has exactly one *owner*, the node with its
+// authoritative value. The *hottest* rows are those that are used most. A node announces which rows
+// it will use, which is called an *intent* (cache/intents.h), and then either gets cached copies
+// that the owner keeps up to date while the intent lasts, or the rows *move* to it. A move does not
+// change the owner. It is a lease: the node changes the row as if it were its own, until the owner
+// takes it back for another node.
 //
-//   static      the key determines the owner; copies stay fresh while they are used
+//   static      rows stay with their owners; other nodes cache them while they use them
 //   relocate    a row moves to the node that announced it last (Lapse)
-//   replicate   rows stay; every node holds copies of all, or of the N hottest
-//   nups        every node holds copies of the hottest rows; the others move (NuPS)
-//   intent      a row moves to the only node that wants it; several nodes get copies (AdaPM)
-//   rotate      as relocate, but whole partitions of a table move (TableOptions::rotated)
+//   replicate   rows stay; each node keeps copies of all rows, or of its N hottest
+//   nups        each node keeps copies of its hottest rows; the other rows move (NuPS)
+//   intent      a row moves if only one node wants it, and is copied if several do (AdaPM)
+//   rotate      as relocate, but whole partitions (groups of rows) move (TableOptions::rotated)
 //
-// Sources: Renz-Wieland et al., "Dynamic Parameter Allocation in Parameter Servers", VLDB 2020;
-// "NuPS", SIGMOD 2022; "Good Intentions: Adaptive Parameter Management via Intent Signaling", CIKM
-// 2023.
+// Lapse, NuPS and AdaPM are the systems of these papers, in this order: Renz-Wieland et al.,
+// "Dynamic Parameter Allocation in Parameter Servers", VLDB 2020; "NuPS", SIGMOD 2022; "Good
+// Intentions: Adaptive Parameter Management via Intent Signaling", CIKM 2023.
 #pragma once
 
 #include <cstdint>
@@ -26,19 +28,22 @@
 namespace hemiola {
 
 struct Placement {
+  // `fixed` is the placement "static", whose name is a keyword in C++.
   enum class Kind : uint8_t { fixed, relocate, replicate, nups, intent, rotate };
+  // Special values of `hot`.
   static constexpr uint32_t kAll = UINT32_MAX;
   static constexpr uint32_t kCounted = 0;
 
   Kind kind = Kind::fixed;
-  // For `replicate` and `nups`: how many of the most used rows every node holds. With kCounted, it
-  // holds those that are used far more often than the others.
+  // For `replicate` and `nups`: how many of its most used rows each node keeps copies of. With kAll
+  // it keeps all rows. With kCounted it counts its accesses, and keeps the rows that are used far
+  // more often than the others.
   uint32_t hot = kCounted;
 
   // Rows may move to the nodes that use them.
   bool moves() const { return adapts() && kind != Kind::replicate; }
   bool rotates() const { return kind == Kind::rotate; }
-  // Some or all rows are copied to every node.
+  // Each node keeps copies of all rows or of its hottest ones.
   bool replicates() const { return kind == Kind::replicate || kind == Kind::nups; }
   // True for every placement but "static" (Kind::fixed).
   bool adapts() const { return kind != Kind::fixed; }
@@ -48,7 +53,7 @@ struct Placement {
 };
 
 // Reads "static", "relocate", "replicate", "replicate(N)", "nups", "nups(N)", "intent", "rotate";
-// throws Error that lists them.
+// for any other text, throws an Error that lists these.
 Placement parse_placement(std::string_view text);
 
 }  // namespace hemiola

@@ -1,4 +1,5 @@
-// The rules for drawing random keys, such as negative samples, from a distributed table.
+// The rules for drawing random keys, such as negative samples, from a distributed table. A table is
+// a matrix of parameters, and a key is the number of one of its rows.
 //
 // Randomly drawn rows are mostly on other nodes, and fetching each one would dominate training. The
 // rules trade fidelity to the distribution for less communication:
@@ -13,7 +14,10 @@
 //
 // A draw is *announced* when the worker says ahead of time that it will need it, so that its row
 // can be prefetched. The first word in the last column is the rule's level of conformity to the
-// distribution, as defined by Renz-Wieland et al., "NuPS", SIGMOD 2022.
+// distribution. `conforming` draws are independent and follow it exactly. `bounded` draws each
+// follow it, but depend on a limited number of others. `long-term` draws match it only in their
+// frequencies over a long time. Under `none` they follow it only as restricted to this node's rows.
+// The levels are defined by Renz-Wieland et al., "NuPS", SIGMOD 2022.
 #pragma once
 
 #include <cstdint>
@@ -42,6 +46,7 @@ SamplingRule parse_sampling(std::string_view text);
 
 // What a job draws from, and how. Distributions are immutable: all workers share them.
 struct Sampling {
+  // A *sampler*, which is a named distribution over keys of one table.
   struct Source {
     std::string name;
     TableId table;
@@ -49,7 +54,7 @@ struct Sampling {
   };
 
   Sampling() = default;
-  // Throws Error for an invalid sampler.
+  // Makes a Source from each description in `samplers`. Throws Error if one is invalid.
   Sampling(const std::vector<SamplerSpec>& samplers, SamplingRule rule, uint64_t seed);
 
   std::vector<Source> sources;

@@ -3,8 +3,9 @@
 //
 // Waiting for all workers after every step is slow, but unbounded staleness can prevent
 // convergence. In the stale synchronous parallel model (SSP) each worker counts its steps with a
-// clock, and may be at most a fixed number of clocks ahead of the slowest. BSP is the bound 0,
-// async has no bound, and ESSP also refreshes cached rows eagerly, so one rule covers all four.
+// clock, and may be at most a fixed number of clocks ahead of the slowest. BSP (bulk synchronous
+// parallel) is the bound 0, async has no bound, and ESSP (eager SSP) also refreshes cached rows
+// without being asked, so one rule covers all four.
 //
 // Sources: Ho et al., "More Effective Distributed ML via a Stale Synchronous Parallel Parameter
 // Server", NIPS 2013; eager refresh as in Dai et al., AAAI 2015.
@@ -18,10 +19,12 @@
 
 namespace hemiola {
 
+// Each row of a table is stored by one node, its *owner*, and other nodes may cache a *copy* of it.
+//
 // bound: a read at clock c sees every update of clocks <= c - bound - 1, of all workers.
-// push: owners keep all cached copies fresh (ESSP); otherwise only those that were prefetched.
+// push: owners send changes to all copies (ESSP); otherwise only to those that were prefetched.
 // strict: a worker sees others' updates only of clocks that all workers have finished, and owners
-//         add updates in a fixed order, so that runs are equal bit by bit.
+//         add updates in a fixed order, so that training is reproducible bit for bit.
 struct StalenessRule {
   static constexpr int32_t kUnbounded = std::numeric_limits<int32_t>::max();
 
@@ -42,16 +45,18 @@ struct StalenessRule {
     return Clock{c.value - bound};
   }
 
-  // May a worker start clock c while the slowest is at `slowest`?
+  // May a worker start clock c while the slowest is at `slowest`? A worker that waits at a barrier
+  // reports kClockNever, so that nobody waits for it.
   bool may_start(Clock c, Clock slowest) const {
     return !bounded() || slowest == kClockNever || c.value - slowest.value <= bound;
   }
 
-  std::string name() const;  // "bsp", "bsp strict", "ssp(3)", "essp(3)", "async"
+  // "bsp", "bsp strict", "ssp(3)", "essp(3)" or "async". The number is the bound.
+  std::string name() const;
 };
 
 // Parses "shared", "bsp", "bsp strict", "ssp(3)", "essp(3)", "async"; throws Error that lists them.
-// "shared" is async on one node.
+// "shared" is async among the threads of a single node, which share the table in memory.
 StalenessRule parse_staleness(std::string_view text);
 
 }  // namespace hemiola

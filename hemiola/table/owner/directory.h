@@ -1,8 +1,8 @@
 // Each row of parameters is stored by one node, its *owner*, and other nodes may cache it. In this
 // directory the owner records who has subscribed to a row (and so gets its changes), whose copy
-// lacks a change, and who holds the row's *lease*. That is the right to change the row without
-// telling the owner, until the owner recalls it. Only rows with subscribers have an entry, so the
-// caches of the other nodes bound its size.
+// lacks a change, and who holds the row's *lease*. A lease is the right to change the row without
+// telling the owner, until the owner *recalls* it by asking the holder to give it back. Only rows
+// with subscribers have an entry, so the caches of the other nodes bound its size.
 #pragma once
 
 #include <bit>
@@ -20,8 +20,8 @@ class Directory {
   static constexpr EntryId kNoEntry = KeyIndex::kAbsent;
 
   struct Entry {
-    Key key;
-    OwnedRow row;
+    Key key;       // the row's id
+    OwnedRow row;  // where the row is in the owner's memory
     uint32_t subscribers = 0;
     std::optional<NodeId> holder;  // of the lease; it is the only subscriber
     bool recalling = false;        // until the holder has answered the recall
@@ -47,7 +47,8 @@ class Directory {
   // The node `author` has changed the row, so the copies of all other subscribers are now stale.
   void mark_stale(EntryId id, NodeId author);
   bool has_stale_copies(NodeId node) const { return !nodes_[node.value].stale.empty(); }
-  // Returns the entries whose copies on this node are stale, and counts them as refreshed.
+  // Returns the entries whose copies on `node` are stale, and marks these copies as up to date,
+  // because the caller is to send their new values.
   std::vector<EntryId> take_stale(NodeId node);
 
  private:
@@ -68,7 +69,7 @@ class Directory {
   KeyIndex index_;
   std::vector<Entry> entries_;
   std::vector<Bits> bits_;
-  std::vector<EntryId> free_;
+  std::vector<EntryId> free_;  // unused elements of entries_
   std::vector<Node> nodes_;
 };
 

@@ -1,6 +1,7 @@
-// Applies the pushes (batches of updates) of all nodes to the rows that this node owns. It
-// acknowledges to each sender which of its pushes have arrived, and which are *safe*, that is, also
-// contained in all backups of the rows.
+// Applies the pushes (batches of updates) of all nodes to the rows of a parameter table that this
+// node owns, as a shard of a parameter server does. It acknowledges to each sender which of its
+// pushes have arrived, and which are *safe*, that is, also contained in all backups of the rows on
+// other nodes.
 //
 // A sender's pushes arrive in the order of their numbers, so one number for each sender says which
 // of them the rows contain. After the set of nodes has changed, senders resend what was not safe,
@@ -28,18 +29,20 @@ class PushApplier {
 
   // `context` holds what the parts of the tables' protocol share, and `table` is this node's state
   // of the table. `finders` look up rows by their keys; there is one for each node, including those
-  // that are leaving the job. `on_change` is told which rows a push has changed.
+  // that are leaving the job. `on_change` is told which rows a push has changed, and which node has
+  // sent it (`author`).
   PushApplier(Context& context, NodeTable& table, std::vector<RowFinder>& finders,
               OnChange on_change);
 
   // Returns false if the push is malformed.
   bool on_push(NodeId from, const Bytes& body);
-  // The node has resent all its pushes up to this number that were not safe.
+  // Call this when node `from` has resent all of its pushes up to `number` that were not safe.
   void on_resent(NodeId from, uint64_t number);
-  // Applies the pushes of clocks below `complete` that were held back.
+  // Call this when all workers have finished the clocks below `complete`. It applies the pushes of
+  // those clocks that were held back.
   void advance(Clock complete);
 
-  // By node, its last push that the rows contain.
+  // By node, the number of its last push that the rows contain.
   const std::vector<uint64_t>& applied() const { return applied_; }
   // By node: its pushes up to this number have become safe.
   void set_safe(const std::vector<uint64_t>& safe);
@@ -49,19 +52,20 @@ class PushApplier {
  private:
   struct Push {
     NodeId from;
-    PushHead head;
+    PushHead head;  // its number, and the worker and clock that made it
     Bytes records;  // the updates of its rows
   };
   struct Sender {
-    PushStatus status;  // which of its pushes have arrived, and which are safe
-    size_t unreported_bytes = 0;
+    PushStatus status;            // which of its pushes have arrived, and which are safe
+    size_t unreported_bytes = 0;  // of its pushes since it was last told that all are safe
     // `status` has changed, and has not been sent yet.
     bool has_news = false;
     bool is_urgent = false;  // the sender may be waiting for that acknowledgement
   };
 
   bool apply(const Push& push);
-  // Creates the missing rows of the push, except those that are not admitted yet.
+  // Returns the rows of the push, and creates those that are missing. A table may be configured to
+  // create a row only after several pushes to its key, and until then the row stays missing.
   std::span<const OwnedRow> find_rows(const Push& push, std::span<const Key> keys);
   // Whether the row's partition has already applied this push.
   bool contains(const OwnedRow& row, const Push& push) const;
@@ -77,7 +81,7 @@ class PushApplier {
   // The senders that are due an acknowledgement.
   std::vector<NodeId> with_news_;
   std::vector<Push> held_back_;
-  RowPacker packer_;
+  RowPacker packer_;  // decodes the updates, which may be compressed
 };
 
 }  // namespace hemiola::table

@@ -1,10 +1,13 @@
-// Finds the rows of a partition that have not been updated for GrowthLimits::expire_after steps.
+// Finds the rows of a parameter table that have expired, which means that they have not been
+// updated for GrowthLimits::expire_after training steps. It works on one partition, a group of rows
+// that one node stores.
 //
-// Workers' clocks start anew after every change of the membership, so an update cannot record its
-// time. It only sets the row's growth column (store/row_format.h) to 0. From time to time the job
-// agrees on its number of steps (runtime/expiry_schedule.h), and an *expiry check* replaces each 0
-// by that number. The column is therefore never earlier than the row's last update, and a check
-// that is repeated after a failure changes nothing.
+// Workers count their steps from 0 again whenever the set of nodes changes, so an update cannot
+// record its time. It only sets the row's *growth column*, an extra float at its end
+// (store/row_format.h), to 0. From time to time the workers agree on the job's total number of
+// steps (runtime/expiry_schedule.h), and an *expiry check* replaces each 0 by that number, which
+// becomes the row's *date*. A date is therefore never earlier than the row's last update, and a
+// check that is repeated after a failure changes nothing.
 #pragma once
 
 #include <vector>
@@ -15,11 +18,12 @@
 namespace hemiola::table {
 
 struct ExpiryCheck {
-  std::vector<uint32_t> expired;  // slots, in ascending order
-  bool has_dated_rows = false;    // some growth columns have changed
+  std::vector<uint32_t> expired;  // positions of rows in the partition, in ascending order
+  bool has_dated_rows = false;    // the check has given some rows a new date
 };
 
-// Dates the rows that were updated since the last check, and lists those that have expired.
+// Dates the rows that were updated since the last check, and lists the rows that have expired.
+// `step` is the job's total number of steps.
 // REQUIRES: `step` is above 0, and nobody uses the rows.
 ExpiryCheck check_expiry(Partition& partition, const TableOptions& options, uint64_t step);
 

@@ -1,18 +1,19 @@
-// Serves the parameter rows that this node owns: answers pulls (read requests), keeps subscribed
-// copies fresh, and grants and recalls leases.
+// Serves the rows of a table (a matrix of parameters) that this node owns, which means that it
+// holds their authoritative values. It answers pulls (read requests), keeps other nodes' cached
+// copies of the rows fresh, and grants and recalls leases.
 //
 // A pull waits until the rows contain all updates of the clocks (training steps) that it needs.
 // A *subscriber* is a node that has asked for its copies to be kept fresh. It gets the rows that
-// others have changed in batches called *rounds*. A round ends with a clock: the subscriber's
-// copies now contain all updates from before it. Under a staleness bound a round is sent whenever
-// that clock advances. In addition a subscriber gives a *credit* for one round when one of its
-// steps ends, so a slow node is not flooded, and a row that changes often is sent once in each
-// round.
+// others have changed in batches called *rounds*. A round ends by announcing a clock, which means
+// that the subscriber's copies now contain all updates of earlier clocks. If staleness is bounded,
+// as in SSP, a round is sent whenever that clock advances. Any further round needs a *credit*, a
+// permission that the subscriber sends when one of its steps ends. So a slow node is not flooded,
+// and a row that changes often is sent once in each round.
 //
 // A *lease* lets one other node update its own copy of a row and delay sending the changes, even
 // beyond the staleness bound. Nobody can notice that, because the owner recalls the lease before
 // anyone else reads the row. Other nodes' pushes (updates) are still applied here and reach the
-// holder as a refresh.
+// lease's holder in its next round.
 #pragma once
 
 #include <map>
@@ -31,13 +32,15 @@ namespace hemiola::table {
 
 class RowServer {
  public:
-  // `applied[n]` is the number of the last push of node n that the rows contain. `finders[n]` looks
-  // up the rows for that node's keys.
+  // `context` has the current time and the outgoing messages, and `table` is this node's part of
+  // the table. `applied[n]` is the sequence number of the last push of node n that the rows
+  // contain. `finders[n]` looks up the rows for that node's keys.
   RowServer(Context& context, NodeTable& table, const WantedRows& wanted,
             const std::vector<uint64_t>& applied, std::vector<RowFinder>& finders);
 
-  // These handle the messages of other nodes (messages.h). on_pull() returns false if this node
-  // does not own the keys.
+  // These handle the messages of other nodes (messages.h). on_pull() returns false if the request
+  // is invalid, for example because this node does not own the keys. on_released() means that
+  // `from` has given up its leases on these rows after a recall.
   bool on_pull(NodeId from, const PullHead& head, std::vector<Key> keys);
   void on_unsubscribe(NodeId from, std::span<const Key> keys);
   void on_released(NodeId from, std::span<const Key> keys);
@@ -49,15 +52,18 @@ class RowServer {
     directory_.mark_stale(directory_.find(table_.store->key_of(row)), author);
     rounds_may_be_due_ = true;
   }
-  // This node's workers need these rows, which it owns, so any leases on them must end. If `call`
-  // is given, its `missing` counts the rows that have not come back yet.
+  // This node's workers need these rows, which it owns, so any leases on them must end. `call`,
+  // which may be null, is the request of a worker that waits for them. Its `missing` counts the
+  // leases that have not been given up yet.
   void reclaim(std::span<const Key> keys, FetchCall* call);
-  // This node's workers no longer need these rows, so a single subscriber may get the lease.
+  // This node's workers no longer need these rows, so each row that has exactly one subscriber may
+  // be leased to it.
   void offer_leases(std::span<const Key> keys);
 
-  // This node's rows now contain all updates of clocks below `complete`.
+  // This node's rows now contain all updates of clocks below `complete`. `at_barrier` says that all
+  // workers have met at a barrier, which makes a round due even without a staleness bound.
   void advance(Clock complete, bool at_barrier);
-  // Sends whatever is due.
+  // Sends the rounds that are due.
   void poll();
 
   size_t directory_entries() const { return directory_.size(); }
@@ -71,13 +77,13 @@ class RowServer {
   // Somebody who waits for the end of a lease: another node, or a worker of this one.
   struct Waiter {
     NodeId node;
-    CopyMode mode{};
-    FetchCall* call = nullptr;
+    CopyMode mode{};  // what the node has asked for: a one-off copy, a subscription or a lease
+    FetchCall* call = nullptr;  // the worker's request; null if another node waits
   };
   struct Subscriber {
     bool has_credit = false;
-    Clock told;  // the clock that its last round has announced
-    Instant next_round;
+    Clock told;          // the clock that its last round has announced
+    Instant next_round;  // the earliest time at which a credit may be used
   };
   // A row to send. If `values` is null, the row has not been created yet and has its initial
   // values.
@@ -102,22 +108,22 @@ class RowServer {
   const WantedRows& wanted_;  // the rows that this node's workers will use soon
   const std::vector<uint64_t>& applied_;
   std::vector<RowFinder>& finders_;
-  Directory directory_;  // who subscribes to each row, and who holds its lease
-  Clock complete_;       // see advance()
-  Clock last_barrier_;
-  std::vector<Pull> early_pulls_;  // which need a later clock than `complete_`
+  Directory directory_;            // who subscribes to each row, and who holds its lease
+  Clock complete_;                 // see advance()
+  Clock last_barrier_;             // the value of complete_ at the last barrier
+  std::vector<Pull> early_pulls_;  // pulls that wait for a later clock than `complete_`
   std::unordered_map<Directory::EntryId, std::vector<Waiter>> waiters_;
   std::vector<Subscriber> subscribers_;  // by node
   bool rounds_may_be_due_ = false;
 
   // What send_collected() will send, in this order.
   std::map<std::pair<NodeId, CopyMode>, std::vector<Outgoing>> answers_;
-  KeyLists grants_;
-  KeyLists recalls_;
+  KeyLists grants_;   // by node: the rows whose leases it gets
+  KeyLists recalls_;  // by node: the rows whose leases it must give up
 
-  RowPacker packer_;
-  std::vector<Outgoing> outgoing_;
-  std::vector<float> initial_;
+  RowPacker packer_;                // writes rows into messages
+  std::vector<Outgoing> outgoing_;  // scratch space
+  std::vector<float> initial_;      // holds the result of missing_row()
 };
 
 }  // namespace hemiola::table

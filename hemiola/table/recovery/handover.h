@@ -1,11 +1,12 @@
 // After a change of the membership (the set of nodes), carries out one node's part of the
-// OwnershipPlan, which says who will own each partition (group of rows) of a table of parameters.
+// OwnershipPlan, which says which node will own each partition (group of rows) of a table of
+// parameters. The owner holds the authoritative values, and another node may keep a backup.
 // It sends partitions to their new owners, takes over those that it will own, and reloads those
-// that are lost.
+// that are lost, from a checkpoint or with their initial values.
 //
-// The membership may change again at any point of this. No copy is deleted here, so the next
-// recovery finds at least the copies that this one has found. An *inventory* is a node's list of
-// its copies of partitions, as owner or as backup.
+// The membership may change again at any point of this handover. No copy of a partition is deleted
+// here, so the next handover finds at least the copies that this one has found. An *inventory* is a
+// node's list of its copies of partitions, as owner or as backup.
 #pragma once
 
 #include <vector>
@@ -18,22 +19,28 @@ namespace hemiola::table {
 
 class Handover {
  public:
+  // Serialises this node's inventory for `table`, to be sent to all nodes.
   static void write_inventory(const NodeTable& table, Writer& writer);
 
+  // `context` is the state that the components of this node's tables share, and `table` is this
+  // node's part of one table.
   Handover(Context& context, NodeTable& table) : context_(context), table_(table) {}
 
-  // Makes the plan, and sets NodeTable::owners. Returns false if an inventory is malformed.
+  // Computes the plan from the inventories of all nodes, and sets NodeTable::owners. Returns false
+  // if an inventory is malformed.
   bool plan(std::span<const Bytes> inventories);
   const OwnershipPlan& planned() const { return plan_; }
 
   // Does some of the work, and returns true if none is left. `lost_rows` supplies the partitions of
   // which no node has a copy.
   bool proceed(LostRows& lost_rows);
-  // Handles a `handover` message, which arrives as one section of a batch of messages (frames.h).
+  // Handles a `handover` message, in which another node sends the rows of a partition. A *section*
+  // is one message within a batch of messages (frames.h).
   // Returns false if it is malformed.
   bool take(const ReceivedSection& section);
 
-  // The other copies of each partition that this node owns, once all nodes have handed over.
+  // For each partition that this node owns: which other nodes will have an up-to-date or an
+  // outdated copy of it once all nodes have finished the handover.
   std::vector<OtherCopies> other_copies() const;
 
  private:
@@ -41,12 +48,13 @@ class Handover {
   // because too many bytes are in flight to the new owner.
   bool send(uint32_t number);
   void reload(uint32_t number, LostRows& lost_rows);
-  void own(uint32_t number);
+  void own(uint32_t number);  // makes this node the owner
 
   Context& context_;
   NodeTable& table_;
   OwnershipPlan plan_;
-  // The number of each node's last push (batch of updates).
+  // The sequence number of each node's last push (batch of updates). A reloaded partition ignores
+  // the pushes up to these when they are resent, because the checkpoint may contain some of them.
   std::shared_ptr<Watermarks> last_pushes_;
   uint32_t next_ = 0;  // the first partition that proceed() has not done
 };

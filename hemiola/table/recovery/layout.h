@@ -1,13 +1,14 @@
 // Which node should own each partition (a group of a parameter table's rows), and which node should
-// have its backup.
+// keep its backup, a duplicate for the case that the owner fails.
 //
 // Every node must compute the same answer from the membership (the list of the job's nodes) alone,
-// and a change of the membership should move few partitions. Partitions are assigned in turn to the
-// nodes with which the job began. Rendezvous hashing reassigns the partitions of a node that has
-// gone, and gives a fair share to nodes that have joined.
+// and a change of the membership should move few partitions. Partitions are assigned round-robin to
+// the nodes with which the job began. Rendezvous hashing reassigns the partitions of a node that
+// has gone, and gives a fair share to nodes that have joined.
 //
 // Backups go to the next node in a ring, so two nodes may fail at once unless they are neighbours.
-// The choice of the nodes to remove after a network partition relies on that (cluster/survivors.h).
+// The code that chooses which nodes to remove from the job after network failures relies on this
+// arrangement (cluster/survivors.h).
 #pragma once
 
 #include <cstdint>
@@ -17,17 +18,21 @@
 
 namespace hemiola {
 
-// The members of one generation (the time between two changes of the membership).
+// The job's nodes during one *generation*, the time between two changes of the membership. A node
+// has a *number*, which it keeps across generations, and a *rank*, which is its position in the
+// current membership.
 struct Roster {
-  std::vector<uint32_t> nodes;  // by rank (position): the node's number; empty: they are equal
-  uint32_t first = 0;           // the job began with the nodes below this number
-  uint32_t generation = 1;
+  // The number of the node at each rank. If this is empty, each node's number equals its rank.
+  std::vector<uint32_t> nodes;
+  uint32_t first = 0;       // the job began with the nodes numbered 0 to first - 1
+  uint32_t generation = 1;  // the sequence number of this generation
 };
 
 namespace table {
 
-// The home of each of the first `partitions` partitions: its owner when the load is balanced.
-// `place` gives the number of nodes. Here and below a NodeId is a rank.
+// Returns the *home* of each partition from 0 to `partitions` - 1, which is the node that should
+// own it so that all nodes have a fair share. Of `place`, only the number of nodes is used. Here
+// and below a NodeId is a rank.
 std::vector<NodeId> homes_of(uint32_t partitions, const Place& place, const Roster& roster);
 
 inline NodeId backup_node_of(NodeId owner, const Place& place) {

@@ -1,8 +1,9 @@
 // Replaces parameter rows that were lost because the node that owned them and the node with their
-// backup both failed, and warns of it.
+// backup both failed, and logs a warning about the loss.
 //
 // The rows come from a *source* (row_source.h), which is a checkpoint. Sources have increasing
-// numbers, so that the nodes can agree on the newest. Without one, rows get their initial values.
+// numbers, so that the nodes can agree on the newest. Without a source, the lost rows get their
+// initial values.
 #pragma once
 
 #include <map>
@@ -16,7 +17,8 @@ namespace hemiola::table {
 
 class LostRows {
  public:
-  // `source` may be nullptr.
+  // `context` is the state that the components of this node's parameter tables share. `source`
+  // gives access to the checkpoints, and may be nullptr.
   LostRows(Context& context, RowSource* source) : context_(context), source_(source) {}
 
   // The number of the newest checkpoint that this node knows; 0 if there is none.
@@ -29,7 +31,9 @@ class LostRows {
   // The chosen source, or nullptr if there is none. REQUIRES: prepare() has returned true.
   RowSource* source();
 
-  // Counts recovered rows of a table, for finish() and in TableSet::unreported_recovery.
+  // Adds `rows`, the numbers of a table's rows that came from backups, from the checkpoint or from
+  // initial values, to two totals: the one that finish() warns about, and the one that the node
+  // reports when its workers start again (TableSet::unreported_recovery).
   void count(TableId table, const RowsRecovered& rows);
   // Closes the source, and warns of each table that has lost rows.
   void finish();
@@ -37,9 +41,11 @@ class LostRows {
  private:
   Context& context_;
   RowSource* const source_;
-  uint32_t chosen_ = 0;
-  std::optional<std::string> name_;  // the opened source's name; empty: opening has failed
-  std::map<std::string, RowsRecovered> by_table_;
+  uint32_t chosen_ = 0;  // the argument of choose_source()
+  // The name of the opened source, for messages. It is unset until source() is called, and an empty
+  // string if no source could be opened.
+  std::optional<std::string> name_;
+  std::map<std::string, RowsRecovered> by_table_;  // the totals of count(), by table name
 };
 
 }  // namespace hemiola::table

@@ -1,6 +1,8 @@
-// Decides who owns each partition (group of rows) of a parameter table after a node has failed,
-// left or joined. It is a pure function of the nodes' inventories (their lists of the partitions of
-// which they have copies), so all nodes come to the same result without further messages.
+// Decides which node owns each partition (group of rows) of a parameter table after a node has
+// failed, left or joined. The owner holds the authoritative values, and other nodes may have
+// copies, such as backups. The decision is a pure function of the nodes' inventories (their lists
+// of the partitions of which they have copies), so all nodes come to the same result without
+// further messages.
 //
 // The newest copy of a partition is its *source*. A partition goes to its *home*, the node that
 // owns it when the load is balanced (layout.h), if that is quick: because the table is small, or
@@ -25,21 +27,25 @@ struct PartitionPlan {
 
   NodeId owner;
   std::optional<Copy> source;  // none: the partition is lost
-  // Other copies that are recent enough to catch up from the source's latest changes.
+  // Other copies that are so recent that the source's latest changes bring them up to date.
   std::vector<Copy> current;
-  std::vector<NodeId> stale;  // the nodes with any remaining copies
+  // The nodes with any remaining copies, which cannot be brought up to date in that way.
+  std::vector<NodeId> stale;
+  // None of the copies is that of the previous owner.
   bool lost_its_owner = false;
 };
 
 struct OwnershipPlan {
   std::vector<PartitionPlan> partitions;
-  uint64_t rows = 0;        // in all sources
-  bool is_large = false;    // the table exceeds TableOptions::large_bytes
+  uint64_t rows = 0;  // in all sources
+  // The table exceeds TableOptions::large_bytes. Otherwise it counts as small.
+  bool is_large = false;
   bool is_balanced = true;  // every partition goes to its home
 };
 
 // `inventories` has a list for each node that stays or is leaving, and `homes` is indexed by
-// partition. REQUIRES: all listed partitions exist.
+// partition. `place` gives the number of nodes that stay, whose lists come first. REQUIRES: all
+// listed partitions exist.
 OwnershipPlan plan_ownership(std::span<const std::vector<CopyRecord>> inventories,
                              std::span<const NodeId> homes, const Place& place,
                              const TableOptions& options);

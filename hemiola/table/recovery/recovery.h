@@ -1,17 +1,19 @@
 // Brings the tables of parameters into a working state after a change of the membership (the set of
 // nodes). A table is divided into *partitions*, groups of rows that are owned and backed up as a
-// unit.
+// unit: one node, the owner, holds their authoritative values, and another may keep a backup.
 //
 // 1. Every node tells every other which copies of partitions it has: its *inventory*.
-// 2. From these, all compute the same plan (ownership_plan.h). Partitions that change their owner
-//    are sent, backups of lost owners are promoted, and partitions without a copy are reloaded.
+// 2. From these, all compute the same plan of who will own each partition (ownership_plan.h), and
+//    carry it out, which is called the *handover*. Partitions that change their owner are sent to
+//    the new one, a backup takes the place of a copy whose owner has failed, and partitions without
+//    any copy are reloaded from a checkpoint or get their initial values.
 // 3. When all nodes have done so, each resends its pushes (batches of updates) that were not known
-//    to be backed up. A partition skips those that it contains, so every update of a surviving node
-//    counts exactly once.
+//    to be backed up. A partition skips those that it has already applied, so every update of a
+//    surviving node counts exactly once.
 //
-// This class does the first two steps, and then starts each table's ordinary protocol, its
-// TableService. Nodes reach that point at different times, so it holds back the messages that
-// arrive too early.
+// This class does the first two steps, and then starts each table's TableService, which serves
+// reads and updates during training. Nodes reach that point at different times, so this class holds
+// back the messages that arrive too early.
 #pragma once
 
 #include <deque>
@@ -26,11 +28,12 @@ namespace hemiola::table {
 
 class Recovery {
  public:
-  // `lost_rows` supplies the partitions of which no node has a copy, for example from a checkpoint.
+  // `context` is the state that the components of this node's tables share. `lost_rows` supplies
+  // the partitions of which no node has a copy, for example from a checkpoint.
   Recovery(Context& context, std::span<const std::unique_ptr<TableService>> services,
            RowSource* lost_rows);
 
-  // The links to all nodes are up.
+  // Sends this node's inventory. Call it when the connections to all nodes are up.
   void begin();
   // Handles any section (message) that arrives before the services have started. Returns false if
   // it is malformed.
@@ -48,14 +51,16 @@ class Recovery {
   const std::span<const std::unique_ptr<TableService>> services_;
   LostRows lost_rows_;
   std::vector<std::vector<Bytes>> inventories_;  // by table and node
+  // The number of nodes whose inventory has not arrived yet.
   uint32_t inventories_missing_;
-  // The newest source of lost rows, such as a checkpoint, that any node has reported.
+  // The number of the newest checkpoint for reloading lost rows that any node has reported.
   uint32_t newest_source_ = 0;
   bool planned_ = false;
   size_t services_done_ = 0;  // the tables whose partitions this node has finished handing over
+  // The number of nodes that have not yet announced the end of their handover.
   uint32_t nodes_handing_over_;
-  std::deque<ReceivedSection> handovers_;  // that came before the plan
-  std::deque<ReceivedSection> early_;      // from nodes that have started
+  std::deque<ReceivedSection> handovers_;  // partitions that arrived before the plan was made
+  std::deque<ReceivedSection> early_;      // messages from nodes whose services have started
 };
 
 }  // namespace hemiola::table

@@ -1,21 +1,23 @@
-// Keeps copies of this node's partitions (groups of a table's rows) on other nodes, called their
-// *followers*.
+// Keeps copies of this node's partitions on other nodes, called their *followers*. A *partition* is
+// a group of rows of a table (a matrix of parameters). Its *owner* is the node that applies the
+// updates to it, and a row's *slot* is its position in the partition's memory.
 //
-// If the job has backups, a partition has a follower on the next node in the ring of ranks. It also
-// has one at its *home*, the node that should own it, if that is not yet its owner
-// (recovery/layout.h). Followers are updated in two ways, and workers wait for neither:
+// If the job keeps backups against failures, a partition has a follower on the node with the next
+// rank after its owner's, wrapping around. It also has one at its *home*, the node that should own
+// it for the load to be balanced, if that is not yet its owner (recovery/layout.h). Followers are
+// updated in two ways, and workers wait for neither:
 //
 // - A *sweep* sends a snapshot of the changed rows of every changed partition to its followers.
 //   Sweeps are at least the time TableOptions::pace apart, so a row that changes often is sent only
 //   once in each.
-// - A *repair* sends a whole partition to a missing follower. When that has arrived, the copies
-//   that are no longer wanted are dropped.
+// - A *repair* sends a whole partition to a node that should be a follower but is not one yet. When
+//   that has arrived, the copies on nodes that should no longer have one are dropped.
 //
-// A *push* is a numbered batch of updates, which its sender keeps in a log until it is reported
-// *safe*. Invariant: every copy of a partition, together with these logs, contains all updates that
-// were reported safe. So pushes are safe only when all followers have acknowledged a later sweep,
-// and not while a partition still has a *stale* copy: an outdated one on a node that is no
-// follower.
+// A *push* is a numbered batch of updates that a node sends to the owner. The sender keeps it in a
+// log until the owner reports it *safe*, that is, contained in all copies. Invariant: every copy of
+// a partition, together with these logs, contains all updates that were reported safe. So pushes
+// are safe only when all followers have acknowledged a later sweep, and not while a partition still
+// has a *stale* copy: an outdated one on a node that is no follower.
 #pragma once
 
 #include <deque>
@@ -37,15 +39,19 @@ struct OtherCopies {
 
 class Replicator {
  public:
-  // `applied[n]` is the number of the last push of node n that the rows contain.
+  // `context` gives access to the node's current time and outgoing messages, and `table` is this
+  // node's part of the table. `applied[n]` is the number of the last push of node n that the rows
+  // contain.
   Replicator(Context& context, NodeTable& table, const std::vector<uint64_t>& applied);
 
   // `copies` has an element for each partition of the table. With `repairs_may_pause`, repairs
-  // pause while TableSet::pause_copying is set. Pass it only if no worker waits for them.
+  // pause while TableSet::pause_copying is set, which happens when the job is running out of
+  // memory. Pass true only if no worker waits for them.
   void set_copies(std::vector<OtherCopies> copies, bool repairs_may_pause);
   // Begins to send. REQUIRES: `applied` is accurate for all owned partitions.
   void start() { started_ = true; }
 
+  // Marks a row as changed, so that the next sweep sends it.
   void note_change(const OwnedRow& row) {
     if (copies_[row.partition].followers.empty() || row.has(OwnedRow::kChanged)) return;
     row.set(OwnedRow::kChanged, true);
@@ -55,13 +61,15 @@ class Replicator {
   }
 
   // Any rows of this partition may change or move to other slots, without a note_change(). The next
-  // sweep therefore sends it whole. Call it before rows move. REQUIRES: the store's lock.
+  // sweep therefore sends it whole. Call it before rows move. REQUIRES: the caller holds the lock
+  // of table_.store, which has this node's rows.
   void note_rewrite(uint32_t partition);
 
   // Returns the number of a sweep that will cover all changes so far. With `hurry` it does not wait
   // for TableOptions::pace to pass.
   uint64_t request_sweep(bool hurry);
-  // The last sweep that is safe.
+  // safe_sweep() returns the last sweep that all followers had acknowledged while no stale copy
+  // existed. The pushes up to its `applied` are safe.
   struct Sweep {
     uint64_t number = 0;
     std::vector<uint64_t> applied;  // each node's last applied push when the sweep began
@@ -69,22 +77,25 @@ class Replicator {
   const Sweep& safe_sweep() const { return safe_; }
   bool is_repaired() const { return started_ && repairs_.empty() && repairs_in_flight_ == 0; }
 
-  // Handles a `backup`, `drop` or `backup_ack` message. Returns false if it is malformed.
+  // Handles a *section*, which is one typed part of a message from another node: `backup`
+  // (snapshots), `drop` (the request to delete copies) or `backup_ack` (the acknowledgement of
+  // either). Returns false if it is malformed.
   bool take(const ReceivedSection& section);
   // Sends the sweeps and repairs that are due.
   void poll();
-  // Call this when the set of nodes has changed. It records in each partition's CopyState which
-  // pushes the partition contains, and what its followers may lack. REQUIRES: set_copies() was
-  // called.
+  // Call this when the set of nodes has changed, which ends a *generation*. For the recovery that
+  // follows, it records in each partition's CopyState which pushes the partition contains, and what
+  // its followers may lack. REQUIRES: set_copies() was called.
   void end_generation();
 
  private:
   struct SentSnapshot {
     uint32_t partition = 0;
-    uint64_t version = 0;
+    uint64_t version = 0;  // the partition's CopyState::version, which grows with each snapshot
     std::vector<uint32_t> changed;  // the slots of the rows that were sent
   };
-  // What is sent in one go. Each receiver gets one message, and acknowledges it.
+  // The snapshots and drop requests that are sent together. Each receiver gets one message, and
+  // acknowledges it.
   struct Batch {
     uint64_t number = 0;
     uint32_t missing_acks = 0;
@@ -92,7 +103,7 @@ class Replicator {
     std::vector<SentSnapshot> snapshots;
     bool repairs = false;             // the batch belongs to a repair
     std::vector<uint32_t> filled;     // partitions that have got new followers
-    size_t stale_copies = 0;          // that it replaces or drops
+    size_t stale_copies = 0;          // how many stale copies it replaces or drops
     std::optional<Sweep> ends_sweep;  // the sweep of which this is the last batch
   };
 
@@ -106,6 +117,7 @@ class Replicator {
   void send_snapshot(uint32_t partition, std::span<const NodeId> new_followers, Batch& batch);
   void append_to_section(NodeId to, const Bytes& snapshot, Batch& batch);
   Batch& begin_batch();
+  // Removes the oldest batches, up to the first that still lacks an acknowledgement.
   void retire_batches();
 
   Context& context_;
@@ -117,14 +129,14 @@ class Replicator {
 
   std::deque<uint32_t> changed_partitions_;  // some may have been sent by a repair since
   std::optional<Sweep> sweep_;               // that is being sent
-  size_t left_in_sweep_ = 0;                 // of changed_partitions_
+  size_t left_in_sweep_ = 0;                 // how many of changed_partitions_ it has yet to send
   Sweep begun_, arrived_, safe_;             // the last sweep that began, was acknowledged, is safe
   uint64_t requested_sweep_ = 0;
   uint64_t hurried_sweep_ = 0;
-  Instant next_sweep_;
+  Instant next_sweep_;  // the earliest start of a sweep without `hurry`
 
   std::deque<uint32_t> repairs_;  // partitions whose copies are not the wanted ones
-  size_t repairs_in_flight_ = 0;  // batches
+  size_t repairs_in_flight_ = 0;  // the number of unacknowledged batches of repairs
   size_t stale_copies_ = 0;
 
   std::deque<Batch> batches_;  // in flight

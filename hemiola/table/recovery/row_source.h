@@ -10,8 +10,10 @@
 
 namespace hemiola {
 
-// Table ids and keys are those that the model has declared, even where the engine internally splits
-// such a table into several tables whose rows are whole partitions (TableSet::model_table_of).
+// A table is a matrix of parameters, and a key identifies one of its rows. This interface always
+// uses the table ids and keys that the model has declared. That holds even for a table that Hemiola
+// stores internally as several tables, each row of which is a whole partition
+// (TableSet::model_table_of).
 class RowSource {
  public:
   using Visit = std::function<void(Key, std::span<const float> row)>;
@@ -24,16 +26,16 @@ class RowSource {
   // Does a limited part of the work of open(), so that the caller can send heartbeats in between.
   // Returns true when open() will be quick.
   virtual bool prepare(uint32_t /*number*/) { return true; }
-  // Opens source `number`, which is the newest that any node has, so that all use the same. Returns
-  // its name for messages ("the checkpoint of epoch 3"). An empty name means that there is none,
-  // and then no rows are asked for.
+  // Opens source `number`. The caller passes the highest newest() of all nodes, so that all nodes
+  // use the same source. Returns its name for log messages ("the checkpoint of epoch 3"). An empty
+  // name means that there is no source, and then no rows are asked for.
   virtual std::string open(uint32_t number) = 0;
-  // For a dense table, whose keys are 0 to n - 1. Returns false if the source lacks the row, which
-  // then has its initial value.
+  // For a dense table, whose keys are 0 to n - 1: copies the row with this key into `row`. Returns
+  // false if the source lacks the row, which then has its initial value.
   virtual bool fill(TableId table, Key key, std::span<float> row) = 0;
   // For a sparse table, whose keys are any 64-bit numbers: visits each row of one partition
-  // (store/partitioning.h) once. The order must be the same on all nodes, because a backup must
-  // have its rows in its owner's order.
+  // (store/partitioning.h) once. The order must be the same on all nodes, because the node that
+  // keeps a backup of a partition must store the rows in the same order as the node that owns it.
   virtual void each_in_partition(TableId table, uint32_t partition, const Visit& visit) = 0;
   // No more rows will be asked for.
   virtual void close() {}

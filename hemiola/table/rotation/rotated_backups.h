@@ -1,16 +1,18 @@
-// The backups of a rotated table, whose partitions (groups of rows) move as a whole to the node
-// that needs them (rotation.h).
+// The backups of a *rotated* table: a matrix of parameters whose partitions (groups of rows) move
+// as a whole to the node that needs them, which then *owns* them (rotation.h). Each node sends its
+// backups to one other node, its *backup node*.
 //
 // A partition is large and changes all the time, so it is backed up as a whole and seldom, in
-// *rounds*. For each partition this class knows the version that will contain the node's last
-// change. The change is *safe*, which means that it survives the failure of one node, when any node
-// announces that it has backed up that version or a later one.
+// *rounds*. The successive states of a partition have increasing version numbers, and for each
+// partition this class knows the version that will contain this node's last change. The change is
+// *safe*, which means that it survives the failure of one node, when any node announces that it has
+// backed up that version or a later one.
 //
 // A round also backs up the partitions that the node has changed and then passed on to another
-// node. Every node has many of these, so in a large job such a backup is *quiet*: its receiver
-// announces it only to its sender, instead of to all nodes. A quiet backup is also delayed for a
-// moment. At the end of a pass over the data all nodes begin a round, so the partition's present
-// owner usually backs up a later version meanwhile, and the quiet backup can be left out.
+// node. Every node has many of these, so in a job with many nodes such a backup is *quiet*: its
+// receiver announces it only to its sender, instead of to all nodes. A quiet backup is also delayed
+// for a moment. At the end of a pass over the data all nodes begin a round, so the partition's
+// present owner usually backs up a later version meanwhile, and the quiet backup can be left out.
 #pragma once
 
 #include <deque>
@@ -22,38 +24,46 @@
 
 namespace hemiola::table {
 
-// Sends a partition's values in a message of this `kind`. Returns where they are in the outgoing
-// message; the pointer is valid until the next message is begun (Frames::open()). Throws
-// NonFiniteValue.
+// Sends a partition's values to node `to`, in a message of the type `kind`. `head` holds the
+// partition's number and version. Returns where the values are in the outgoing message; the pointer
+// is valid until the next message is begun (Frames::open()). Throws NonFiniteValue if a value is
+// NaN or infinite.
 const float* send_partition(Context& context, const NodeTable& table, NodeId to, Section kind,
                             const PartitionHead& head, const float* values);
 
-// The caller holds the mutex of the partitions.
+// For all methods, the caller must hold the mutex that guards the table's partitions.
 class RotatedBackups {
  public:
   RotatedBackups(Context& context, NodeTable& table);
 
-  // This node has changed a partition that it owns, or has become its owner.
+  // This node has changed a partition that it owns.
   void note_change(uint32_t partition);
+  // This node has become the owner of a partition, which counts as a change.
   void note_arrival(uint32_t partition);
+  // Whether a change was noted since the last round began.
   bool has_unsent_changes() const { return has_unsent_changes_; }
 
-  // Rounds are numbered from 1. A round covers the changes that were noted before it began.
+  // Rounds are numbered from 1. reserve_round() returns the number for a later begin_round(). A
+  // round covers the changes that were noted before it began, and is complete when all of them are
+  // safe.
   uint64_t reserve_round() { return ++last_reserved_; }
   void begin_round(uint64_t number);
   bool is_complete(uint64_t round) const { return round <= last_complete_; }
+  // Grows with the size of the last round.
   Duration time_between_rounds() const;
 
-  // These handle a backup, quiet or not, and its announcement (messages.h).
+  // Handles a message (`section`) with a backup from another node, quiet or not, and announces it.
   void on_backup(const ReceivedSection& section, const PartitionHead& head, const float* values);
+  // Handles the announcement that a version of a partition has been backed up.
   void on_safe(const PartitionHead& head);
-  // Sends queued partitions as far as flow control allows, and completes the rounds that are safe.
+  // Sends queued partitions as far as flow control allows, and completes the rounds whose changes
+  // are safe.
   void poll();
 
  private:
   struct Round {
     uint64_t number = 0;
-    std::vector<std::pair<uint32_t, uint64_t>> versions;  // that must be safe, by partition
+    std::vector<std::pair<uint32_t, uint64_t>> versions;  // (partition, version that must be safe)
   };
 
   RotatedPartition& partition(uint32_t number) const { return table_.rotated->all[number]; }
@@ -65,10 +75,10 @@ class RotatedBackups {
   // False if rows have no backups, or if this node is leaving the job.
   const bool enabled_;
   std::vector<uint64_t> needed_;  // by partition: the first version with this node's last change
-  std::vector<uint64_t> sent_;    // by partition: the last version that was sent to the backup
-  // The partitions that wait to be sent to the backup.
+  std::vector<uint64_t> sent_;    // by partition: the last version that was sent to the backup node
+  // The partitions that wait to be sent to the backup node.
   std::set<uint32_t> queue_;
-  // Passed-on partitions that enter the queue at `deferred_until_`.
+  // The partitions whose quiet backup is delayed. They enter the queue at `deferred_until_`.
   std::set<uint32_t> deferred_;
   Instant deferred_until_;
   std::deque<Round> rounds_;

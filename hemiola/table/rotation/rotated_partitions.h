@@ -1,6 +1,7 @@
-// One node's state of a *rotated* table, whose partitions (groups of rows) move as a whole to the
-// node that needs them. It outlives changes of the membership (the set of nodes), and rotation.h
-// explains the protocol that changes it.
+// One node's state of a *rotated* table, which is a matrix of parameters whose partitions (groups
+// of rows) move as a whole to the node that needs them. The node that has a partition is its
+// *owner*, and another node may keep a backup of it. This state outlives changes of the membership
+// (the set of nodes), and rotation.h explains the protocol that changes it.
 #pragma once
 
 #include <memory>
@@ -11,38 +12,40 @@
 
 namespace hemiola::table {
 
-// Shared with the workers that hold pointers into it.
+// The values of a partition. The workers that hold pointers into the buffer keep it alive.
 using PartitionBuffer = std::shared_ptr<Arena<float>>;
 
 struct RotatedPartition {
-  bool owned = false;
-  bool was_owned = false;  // when the membership last changed
+  bool owned = false;      // this node is the owner
+  bool was_owned = false;  // it was the owner when the membership last changed
   // Counts the snapshots of the partition, which its owner takes to move it or to back it up. If
   // this node owns the partition, this is the number of the latest snapshot. Otherwise it is the
   // number of the one in `retained`.
   uint64_t version = 0;
-  // The latest version that is known to be on two nodes that are neighbours in the membership, as
-  // an owner and its backup are.
+  // The latest version that is known to be on two nodes that follow each other in the list of
+  // nodes, as an owner and the node with its backup do.
   uint64_t safe_version = 0;
 
-  // What workers change: the partition itself, or what is left of it here after it has moved away
-  // during a step. In that case `base` has the values that left, and the difference is a *residue*,
-  // which must be added to the partition.
+  // `working` has the values that workers change. If the partition moves away during a training
+  // step, they go on changing this buffer. `base` then has the values that were sent away, and
+  // `working` minus `base` is a *residue*, which must be added to the partition.
   PartitionBuffer working;
   PartitionBuffer base;
 
   // `retains` says that this node keeps a snapshot, because it has sent the partition away or is
-  // its backup. `retained` is the newest that it has seen. It is null for the initial values, which
-  // need no buffer.
+  // its backup. `retained` is the newest snapshot that it has seen. It is null if the snapshot
+  // consists of the table's initial values, which need no buffer.
   bool retains = false;
   PartitionBuffer retained;
-  uint64_t given_to = 0;  // without backups: the identity of the node that it was sent to
+  // If the job keeps no backups: the id of the node to which this one has sent the partition, or 0.
+  uint64_t given_to = 0;
 };
 
 struct RotatedPartitions {
-  // The event loop holds it while it changes `all`, and other threads while they read it.
+  // The thread that handles the node's messages holds it while it changes `all`, and other threads
+  // while they read it.
   mutable std::mutex mutex;
-  std::vector<RotatedPartition> all;
+  std::vector<RotatedPartition> all;  // by the number of the partition
 };
 
 }  // namespace hemiola::table

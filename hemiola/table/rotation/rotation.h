@@ -1,23 +1,26 @@
-// The protocol of a rotated parameter table, whose few large partitions (groups of rows) move to
-// the node that needs them.
+// The protocol of a *rotated* table, a matrix of parameters whose few large partitions (groups of
+// rows) move to the node that needs them.
 //
 // Under rotation (DSGD, NOMAD) the job's scheduler gives the training data that update a partition
 // to one node at a time, so the partition can travel to the updates and no update needs to travel.
-// A node asks a partition's *home*, a fixed node, which forwards the request to the last owner that
-// it knows. The owner answers at once: with the partition itself, or with a copy for a worker that
-// only reads. In a large job the workers take turns without the scheduler (reservations.h).
+// The node that has a partition now is its *owner*. A node that needs a partition asks its *home*,
+// a fixed node, which forwards the request to the last owner that it knows. The owner answers at
+// once: with the partition itself, or with a copy for a worker that only reads. In a large job the
+// workers take turns without the scheduler: a worker sends a *reservation* for a partition, and is
+// *granted* it when no other worker uses it (reservations.h).
 //
 // If a partition leaves while workers still write to it, they continue on a local copy. Their
 // further changes are the *residue*. The node fetches the partition again and adds the residue to
 // it, and only then do other nodes learn that these workers' steps have ended. So nobody waits for
 // another node's step.
 //
-// With backups, a node that gives a partition away retains its copy. At each commit, which makes
-// the updates so far durable (safe_points.h), a node sends the partitions that it has changed to
-// the node with the next rank. That node announces that the version is on two nodes, and all nodes
-// drop their older copies. After a failure the newest surviving copy becomes the partition.
+// If the job keeps backups of partitions on other nodes, a node that gives a partition away retains
+// its copy. At each commit, which makes the updates so far durable (safe_points.h), a node sends
+// the partitions that it has changed to the node with the next rank, in one *round* of backups.
+// That node announces that this version of a partition is now on two nodes, and all nodes drop
+// their older copies. After a failure the newest surviving copy becomes the partition.
 //
-// table_service.h describes the public methods.
+// table_service.h describes the public methods in detail.
 #pragma once
 
 #include <deque>
@@ -34,35 +37,52 @@ namespace hemiola::table {
 
 class Rotation final : public TableService {
  public:
+  // `context` has what all tables of this node share, such as the outgoing messages, and `table`
+  // has this node's data of the table.
   Rotation(Context& context, NodeTable& table);
 
+  // Recovery after a change of the set of nodes, in this order. Each node lists the copies that it
+  // has (its *inventory*), plan() reads the lists of all nodes, and hand_over() makes the holder of
+  // each partition's newest copy its owner. `lost_rows` supplies the rows of which no copy
+  // survives.
   void write_inventory(Writer& writer) const override;
   bool plan(std::span<const Bytes> inventories) override;
   bool hand_over(LostRows& lost_rows) override;
   void start() override;
   bool is_ready_for_workers() const override;
+  // Whether the partitions have their backups again.
   bool is_replicated() const override;
+  // Called when the set of nodes is about to change.
   void end_generation() override;
 
+  // take() handles a message of another node, and poll() sends whatever is due. advance() reports
+  // the progress of the slowest worker, which does not matter here.
   bool take(const ReceivedSection& section) override;
   void poll() override;
   void advance(Clock, bool) override {}
 
+  // The requests of this node's workers. fetch() gets pointers to partitions, whose numbers are the
+  // keys. intend() announces which partitions a worker will use soon, flush() ends its use of those
+  // that it has fetched, and reserve() waits until it is granted one.
   void fetch(FetchCall& call) override;
   void push(const TableCall&, TablePush&) override {}  // workers add to a partition themselves
   void intend(const TableCall& call, std::vector<Intent>& intents) override;
   void flush(const FlushCall& call, RowUses& uses) override;
   void reserve(ReserveCall& call) override;
 
+  // Residues are numbered. flushed() returns the latest number, and is_delivered() says whether all
+  // residues up to that number have been added to their partitions.
   uint64_t flushed() const override { return last_residue_; }
   bool is_delivered(uint64_t flushed) const override;
   Commit begin_commit(bool hurry) override;
   bool is_committed(const Commit& commit) const override {
     return backups_.is_complete(commit.round);
   }
+  // Whether some changes will reach the backups only with the next commit.
   bool holds_back_updates() const override { return backups_.has_unsent_changes(); }
   Duration time_between_commits() const override { return backups_.time_between_rounds(); }
 
+  // Adds to `sum` the number of copies that this node retains of partitions that it does not own.
   void add_bookkeeping(TableStateMachine::Bookkeeping& sum) const override;
 
  private:
@@ -70,8 +90,8 @@ class Rotation final : public TableService {
   struct Whereabouts {
     NodeId owner;  // the last one that is known here
     uint64_t owner_version = 0;
-    bool requested = false;
-    uint32_t writers = 0;  // workers of this node that hold it for writing
+    bool requested = false;  // this node has asked to become its owner
+    uint32_t writers = 0;    // workers of this node that hold it for writing
   };
   // A partition to which a worker holds pointers.
   struct Held {
@@ -79,9 +99,10 @@ class Rotation final : public TableService {
     bool writes = false;
     bool has_private_copy = false;  // the last buffer is a copy that only this worker reads
   };
+  // A worker's fetch() that waits for a partition, or for a read-only copy of it.
   struct Waiting {
     FetchCall* call = nullptr;
-    size_t index = 0;  // of the key
+    size_t index = 0;  // of the partition in call->keys
     bool wants_copy = false;
   };
 
@@ -103,6 +124,7 @@ class Rotation final : public TableService {
   void on_copy(const PartitionHead& head, const float* values);
   void on_arrived(NodeId owner, const PartitionHead& head);
   void hand_to_worker(FetchCall& call, size_t index);
+  // Requests the partition if this node has a residue to add to it.
   void settle_residue(uint32_t number);
   PartitionBuffer make_buffer(const float* values);
 

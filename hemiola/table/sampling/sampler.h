@@ -1,9 +1,12 @@
-// Draws random keys, such as negative samples, from one distribution for one worker, under a rule
-// of table/options/sampling.h.
+// Draws random keys, such as negative samples, from one distribution for one worker. A *key* is the
+// number of a row in a *table*, a matrix of parameters whose rows are distributed over the nodes. A
+// SamplingRule (table/options/sampling.h) says how far the draws may deviate from independent ones
+// to save communication, for example by reusing keys.
 //
 // The rows of the drawn keys may be on other nodes, so sampling has two phases. prepare() announces
-// how many keys the worker will need in a range of clocks (training steps), which lets the sampler
-// choose them early and have their rows fetched. draw() later returns the keys.
+// how many keys the worker will need while its *clock* (its count of training steps) is in [first,
+// last), which lets the sampler choose them early and have their rows fetched. draw() later returns
+// the keys.
 //
 // Thread safety: a Sampler belongs to one worker. It has its own Random, so that the draws of two
 // workers are independent.
@@ -20,8 +23,8 @@
 
 namespace hemiola {
 
-// What a sampler needs to know about the rows. The worker's Client of the distributed tables
-// implements it.
+// What a sampler needs to know about the rows. Client, the class through which a worker accesses
+// the tables, implements it.
 class SampledRows {
  public:
   virtual ~SampledRows() = default;
@@ -29,7 +32,7 @@ class SampledRows {
   // Every row of the table is on this node and stays there.
   virtual bool all_here(TableId table) const = 0;
 
-  // out[i]: whether the row of keys[i] would be reached without waiting, 0 or 1.
+  // out[i]: whether the row of keys[i] can be accessed without waiting for another node, as 0 or 1.
   virtual void here(TableId table, std::span<const Key> keys, std::span<uint8_t> out) const = 0;
 
   // A prefetch hint: the rows will be used while the clock is in [first, last). Keys may repeat.
@@ -58,7 +61,8 @@ class Sampler {
   virtual void draw(Announcement& announcement, std::span<Key> keys) = 0;
 };
 
-// Borrows `distribution` and `rows`. No other sampler, of any worker, may have the same seed.
+// `distribution` and `rows` must outlive the sampler. No other sampler, of any worker, may have the
+// same seed.
 std::unique_ptr<Sampler> make_sampler(const SamplingRule& rule, TableId table,
                                       const Distribution& distribution, uint64_t seed,
                                       SampledRows& rows);

@@ -48,11 +48,13 @@ class RowsForTest final : public SampledRows {
   std::vector<uint8_t> here_;
 };
 
+// Describes the uniform distribution over the keys first .. first + count - 1.
 inline SamplerSpec uniform_keys(uint32_t count, uint32_t first = 0) {
   return {"uniform", TableId{0}, Key{first}, count, nullptr};
 }
 
-// Key i with weight (1 + i) ^ -power, but never key 3.
+// Key i has the weight (1 + i) ^ -power, except that key 3 has the weight 0 and must never be
+// drawn.
 inline SamplerSpec zipf_keys(uint32_t count, double power) {
   auto weights = std::make_shared<std::vector<float>>(count);
   for (uint32_t i = 0; i < count; ++i) {
@@ -66,15 +68,15 @@ inline SamplerSpec zipf_keys(uint32_t count, double power) {
 inline SamplerSpec unigram_keys(uint32_t count) { return zipf_keys(count, 0.75); }
 
 // How many standard deviations a chi-square sum is from its mean, by Wilson and Hilferty's cube
-// root approximation.
+// root approximation. `degrees` is the number of degrees of freedom.
 inline double deviation(double chi_square, double degrees) {
   const double spread = 2 / (9 * degrees);
   return (std::cbrt(chi_square / degrees) - (1 - spread)) / std::sqrt(spread);
 }
 
-// The same for observed `counts` per cell, whose expected proportions are `shares`. Infinite if a
-// cell of which nothing is expected has a count. The chi-square sum is divided by `weight`, for
-// samplers that use each draw that many times.
+// The *misfit* is that deviation for observed `counts` per cell (category of the test), whose
+// expected proportions are `shares`. Infinite if a cell of which nothing is expected has a count.
+// The chi-square sum is divided by `weight`, for samplers that use each draw that many times.
 inline double misfit(const std::vector<double>& counts, const std::vector<double>& shares,
                      double weight = 1) {
   double total = 0, mass = 0, sum = 0;
@@ -96,7 +98,8 @@ inline double misfit(const std::vector<double>& counts, const std::vector<double
 inline constexpr double kFar = 4;
 
 // Draws n keys. It reserves `announced` future draws at a time with Sampler::prepare(), and takes
-// `at_once` of them with each Sampler::draw().
+// `at_once` of them with each Sampler::draw(). An Announcement is such a reservation, and `left`
+// counts its remaining draws.
 inline std::vector<Key> draw_many(Sampler& sampler, size_t n, uint32_t announced = 100,
                                   uint32_t at_once = 7) {
   std::vector<Key> keys;
@@ -117,12 +120,14 @@ inline std::vector<Key> draw_many(Sampler& sampler, size_t n, uint32_t announced
   return keys;
 }
 
+// The probability of each key, indexed by key.
 inline std::vector<double> shares_of(const Distribution& distribution) {
   std::vector<double> shares(distribution.first().value + distribution.count());
   for (uint32_t k = 0; k < shares.size(); ++k) shares[k] = distribution.probability(Key{k});
   return shares;
 }
 
+// How often each of the keys 0 .. cells - 1 occurs in `keys`.
 inline std::vector<double> counts_of(std::span<const Key> keys, size_t cells) {
   std::vector<double> counts(cells);
   for (const Key key : keys) ++counts.at(key.value);
@@ -148,7 +153,7 @@ inline double pair_misfit(std::span<const Key> a, std::span<const Key> b,
   return misfit(counts, shares);
 }
 
-// The same for each draw and its successor; no draw is in two pairs.
+// How far each draw and the next one are from being independent; no draw is in two pairs.
 inline double successor_misfit(std::span<const Key> keys, const Distribution& distribution) {
   std::vector<Key> a, b;
   for (size_t i = 0; i + 1 < keys.size(); i += 2) {

@@ -1,14 +1,14 @@
-// The sampling rule "local" (options/sampling.h): draws random keys of a table's rows, for example
-// as negative samples. It restricts the distribution to the rows that are *here*, that is, usable
-// on this node without waiting.
+// Draws random keys of the rows of a distributed parameter table, for example as negative samples.
+// This is the method that the user selects as "local" (options/sampling.h). It restricts the given
+// distribution of keys to the rows that are *here*, that is, usable on this node without waiting.
 //
-// Usually it uses rejection sampling: it draws until it finds a row that is here, which is exact.
-// When that takes more than about kTries draws for a key, it builds an index: an alias table over
-// the keys that are here. A draw from the index is rejected if its row has left; rows that came
-// later are missing until the next index. The index is rebuilt when too many draws are rejected,
-// and also after half as many draws as the distribution has keys. Spread over those draws,
-// rebuilding costs a few nanoseconds each. When no row is here, it draws from the whole
-// distribution.
+// Usually it uses rejection sampling: it draws until it finds a row that is here, which gives
+// exactly the restricted distribution. When that takes more than about kTries draws for a key, it
+// builds an index: an alias table over the keys that are here. A draw from the index is rejected if
+// its row is no longer here, and rows that have arrived since cannot be drawn until the next index.
+// The index is rebuilt when too many draws are rejected, and also after half as many draws as the
+// distribution has keys. Spread over those draws, rebuilding costs a few nanoseconds each. When no
+// row is here, it draws from the whole distribution.
 #pragma once
 
 #include <array>
@@ -20,24 +20,27 @@ namespace hemiola {
 
 class LocalSampler final : public Sampler {
  public:
+  // `rows` tells the sampler which rows are here.
   LocalSampler(TableId table, const Distribution& distribution, uint64_t seed, SampledRows& rows);
 
-  // An Announcement is a worker's advance request for some draws. This rule needs no preparation.
+  // An Announcement is a worker's advance request for some draws. This sampler needs no
+  // preparation, so it ignores the range of steps for which they are meant.
   void prepare(Announcement&, Clock, Clock) override {}
   void draw(Announcement& announcement, std::span<Key> keys) override;
 
-  // The method by which keys are currently drawn.
+  // The method by which keys are currently drawn: by rejection sampling, from the index, or from
+  // the whole distribution because no row is here.
   enum class Way : uint8_t { rejection, index, nothing_here };
   Way way() const { return way_; }
   // How often the index was built.
   uint64_t builds() const { return builds_; }
 
  private:
-  static constexpr size_t kBatch = 64;
+  static constexpr size_t kBatch = 64;  // the most candidates that are drawn at once
   static constexpr uint64_t kTries = 8;
-  static constexpr uint64_t kWindow = 1024;  // after this many draws older ones count half
+  static constexpr uint64_t kWindow = 1024;  // a Share halves its counts at this many draws
 
-  // The acceptance rate of draws.
+  // The acceptance rate of draws. add() counts `t` more draws, of which `a` were accepted.
   struct Share {
     uint64_t tried = 0, accepted = 0;
     void add(uint64_t t, uint64_t a);
@@ -59,12 +62,12 @@ class LocalSampler final : public Sampler {
   Way way_ = Way::rejection;
   Share share_;              // of recent draws since the last build
   uint64_t rejected_ = 0;    // since the last build
-  uint64_t index_uses_ = 0;  // draws that the index is still good for
+  uint64_t index_uses_ = 0;  // draws that remain until the index is rebuilt
   uint64_t builds_ = 0;
-  std::vector<Key> index_keys_;
-  std::optional<Distribution> index_;  // over places in index_keys_
+  std::vector<Key> index_keys_;        // the keys that were here when the index was built
+  std::optional<Distribution> index_;  // over positions in index_keys_
   std::array<Key, kBatch> candidates_;
-  std::array<uint8_t, kBatch> here_{};
+  std::array<uint8_t, kBatch> here_{};  // for each of candidates_: 1 if its row is here
 };
 
 }  // namespace hemiola

@@ -1,7 +1,11 @@
-// The samplers from which one worker draws random keys, such as negative samples (sampler.h).
+// The samplers from which one worker draws random keys, such as negative samples (sampler.h). A
+// *key* is the id of a row of parameters, which may be stored on another node. Each sampler has a
+// distribution and a *rule*, the method by which it draws. Some rules prefer rows that are already
+// on this node.
 //
 // A worker first *announces* how many keys it will need in which clocks (steps), so that their rows
-// can be prefetched. It gets a *ticket*, with which it later draws these keys.
+// can be prefetched. It gets a *ticket*, with which it later draws these keys. An announcement is
+// *open* until its last key is drawn.
 //
 // Thread safety: belongs to one worker.
 #pragma once
@@ -17,31 +21,34 @@ namespace hemiola {
 
 class SamplerSet {
  public:
-  // `sampling` and `rows` must outlive this. Draws depend only on the seed in `sampling`, the
-  // worker, the sampler's index and the sequence of calls. Under some sampling rules they also
-  // depend on which rows are on this node, which `rows` tells.
+  // `sampling` describes the samplers. It and `rows` must outlive this object. Draws depend only on
+  // the seed in `sampling`, the worker, the sampler's index and the sequence of calls. Under some
+  // sampling rules they also depend on which rows are on this node, which `rows` tells.
   SamplerSet(const Sampling& sampling, WorkerId worker, SampledRows& rows);
 
-  // Reseeds the samplers for a pass over the data. Unless the rule depends on which rows are on
-  // this node, a run that resumes at this pass then repeats the same draws.
+  // Reseeds the samplers for the pass over the training data with this number. Unless the rule
+  // depends on which rows are on this node, a job that resumes from a checkpoint at this pass then
+  // repeats the same draws.
   void begin_pass(uint32_t pass);
 
-  // Announces n draws for clocks in [first, last); returns a ticket. Throws Error if there is
-  // no such sampler, or if more than kOpenMax announcements are open.
+  // Announces n draws from the sampler with index `sampler`, for the clocks in [first, last), and
+  // returns a ticket. Throws Error if there is no such sampler, or if more than kOpenMax
+  // announcements are open.
   uint32_t prepare(uint32_t sampler, uint32_t n, Clock first, Clock last);
 
   // The next keys.size() draws of an announcement, which is forgotten with its last draw. Throws
   // Error when fewer are left, and for a ticket that is not open.
   void draw(uint32_t ticket, std::span<Key> keys);
 
-  // Announcements with draws left.
+  // The number of open announcements.
   size_t open() const { return slots_.size() - free_.size(); }
 
   static constexpr uint32_t kOpenMax = 1U << 20;
 
  private:
-  // A ticket encodes the index of a slot and its `generation`, the number of times that it was
-  // used, so that an old ticket is recognised.
+  // A slot holds one announcement, and is reused afterwards. A ticket encodes the index of its slot
+  // and the slot's `generation`, the number of times that the slot was used, so that an old ticket
+  // is recognised.
   struct Slot {
     Announcement announcement;
     uint32_t sampler = 0;
@@ -55,7 +62,7 @@ class SamplerSet {
   SampledRows& rows_;
   std::vector<std::unique_ptr<Sampler>> samplers_;
   std::vector<Slot> slots_;
-  std::vector<uint32_t> free_;
+  std::vector<uint32_t> free_;  // the indices of unused slots
 };
 
 }  // namespace hemiola

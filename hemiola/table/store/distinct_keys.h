@@ -1,5 +1,6 @@
-// Removes the repetitions from a list of keys (row ids). In a batch of skewed data most keys
-// repeat, so this saves most of the look-ups and most of the traffic.
+// Removes the repetitions from a list of keys, which are the ids of rows of a distributed parameter
+// matrix. In a batch of skewed data most keys repeat, so this saves most of the look-ups and most
+// of the network traffic.
 #pragma once
 
 #include <cstdint>
@@ -10,9 +11,11 @@
 
 namespace hemiola::table {
 
-// Reuses its memory from one list to the next, and its result if a recent list comes again.
+// Reuses its memory from one list to the next. If a list equals a recent one, it also reuses the
+// result.
 class DistinctKeys {
  public:
+  // Processes a list. The other methods then describe this list.
   void find(std::span<const Key> all);
 
   // Each key once, in the order of its first occurrence.
@@ -20,7 +23,7 @@ class DistinctKeys {
   // For each element of the list, the position of its key in keys().
   std::span<const uint32_t> places() const { return places_; }
 
-  // Prepares the next two, which are valid until the next find().
+  // Computes first_positions() and repetitions(), which are valid until the next find().
   void find_repetitions();
   // For each of keys(), the position of its first occurrence in the list.
   std::span<const uint32_t> first_positions() const { return first_positions_; }
@@ -29,7 +32,7 @@ class DistinctKeys {
 
  private:
   struct Result {
-    std::vector<Key> keys;  // element 0 is unused, so that 0 can mark a free cell
+    std::vector<Key> keys;  // element 0 is unused, so that 0 can mark a free entry of cells_
     uint32_t count = 0;
     std::vector<uint32_t> places;
   };

@@ -45,6 +45,7 @@ class KeyIndex {
     uint32_t value = kAbsent;
   };
 
+  // The cell at which the search for the key begins.
   size_t home_of(Key key) const { return hash_of(key) & (cells_.size() - 1); }
   size_t after(size_t position) const { return (position + 1) & (cells_.size() - 1); }
   // The cell of the key, or the free cell that it would get.
@@ -59,9 +60,10 @@ class KeyIndex {
   size_t size_ = 0;
 };
 
-// How far ahead loops over keys or rows prefetch.
+// A loop over keys or rows prefetches the element that is this many iterations ahead.
 inline constexpr size_t kPrefetchDistance = 12;
 
+// Prefetches up to the first 128 values of a row of `floats` values into the processor's cache.
 [[gnu::always_inline]] inline void prefetch_row(const float* row, size_t floats) {
   if (row == nullptr) return;
   const size_t length = std::min<size_t>(floats, 128);

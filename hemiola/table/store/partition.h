@@ -1,10 +1,13 @@
-// One node's copy of one partition of a table, as its owner or as a backup. A partition is a group
-// of rows that is owned and backed up as a unit (partitioning.h).
+// One node's copy of one partition of a table (a matrix of parameters that is spread over the
+// nodes). A partition is a group of rows that is owned and backed up as a unit (partitioning.h).
+// The node is either the *owner*, which has the authoritative values, or keeps a *backup* in case
+// the owner fails.
 //
-// Rows have numbered slots. In a dense table the slot follows from the key. In a sparse table,
-// where every 64-bit number is a key, rows get their slots in the order of their creation, each row
-// is stored directly after its key, and a hash index finds the slot. All copies of a partition have
-// the same slots, so a backup needs no index until it becomes the owner.
+// Rows have numbered slots. In a dense table, whose keys are 0 to n - 1, the slot follows from the
+// key. In a sparse table, where every 64-bit number is a key, rows get their slots in the order of
+// their creation, each row is stored directly after its key, and a hash index finds the slot. All
+// copies of a partition have the same slots, so a backup needs no index until it becomes the owner.
+// Memory for rows is allocated in *chunks*, each of which holds consecutive slots.
 #pragma once
 
 #include <atomic>
@@ -18,9 +21,10 @@
 
 namespace hemiola::table {
 
-// A row on its owner. The pointers are valid until the set of nodes changes, or rows expire.
+// A row on its owner. The pointers are valid until the set of nodes changes, or until rows
+// *expire*, that is, are removed because they have not been updated for a long time.
 struct OwnedRow {
-  // Bits of `flags`. Only the event loop writes them.
+  // Bits of `flags`. Only the node's event loop, the thread that handles its messages, writes them.
   static constexpr uint8_t kChanged = 1;      // it is listed in CopyState::changed
   static constexpr uint8_t kInDirectory = 2;  // other nodes may cache it and expect its changes
   static constexpr uint8_t kLeased = 4;       // another node may change it, and have unsent updates
@@ -37,11 +41,12 @@ struct OwnedRow {
   }
 };
 
-// For each node, by TableSet::identity(), the number of its last push (batch of updates) that has
-// been applied to a copy of a partition.
+// For each node, identified by a number that is unique to its process (TableSet::identity()), the
+// number of its last push (batch of updates) that has been applied to a copy of a partition.
 using Watermarks = std::map<uint64_t, uint64_t>;
 
-// What recovery needs to know about a copy of a partition (recovery/replicator.h).
+// What the recovery from a node's failure needs to know about a copy of a partition
+// (recovery/replicator.h).
 struct CopyState {
   // Grows whenever the owner takes a snapshot to send to another node. Copies of equal version have
   // equal rows.
@@ -59,16 +64,18 @@ struct PartitionShape {
   explicit PartitionShape(const TableSpec& table);
 
   const TableSpec& spec;
-  const Partitioning partitioning;
-  const uint32_t key_floats;  // the room for the key before each row
-  const size_t stride;        // floats from one row to the next
-  const ChunkLayout layout;
-  std::map<size_t, ChunkPool> row_pools;    // by the number of rows in a chunk
-  std::map<size_t, ChunkPool> index_pools;  // by the number of entries
+  const Partitioning partitioning;  // which keys belong to which partition
+  const uint32_t key_floats;        // the floats before each row that hold its key; 0 if dense
+  const size_t stride;              // floats from one row to the next
+  const ChunkLayout layout;         // which slots are in which chunk
+  // The allocators of chunks, by the number of rows in a chunk.
+  std::map<size_t, ChunkPool> row_pools;
+  // The allocators of hash indexes, by their number of entries.
+  std::map<size_t, ChunkPool> index_pools;
 };
 
-// Thread safety: RowStore's lock protects everything but the rows' values and flags, and `state`,
-// which belongs to the event loop.
+// Thread safety: the lock of the RowStore, which holds the node's partitions of the table, protects
+// everything except the rows' values, their flags and `state`. Only the event loop uses `state`.
 class Partition {
  public:
   // A dense partition gets memory for its rows only in materialise().
@@ -84,13 +91,14 @@ class Partition {
 
   // Gives the rows of a dense partition their memory and initial values, unless they have them.
   void materialise();
-  // Builds the index if there is none, and resets the rows' flags.
+  // Makes this node the owner. It builds the index if there is none, and resets the rows' flags
+  // (OwnedRow::flags). Without `with_flags`, the rows get no flags.
   void become_owned(bool with_flags);
   void become_backup();
   // Empties `state.changed`, and clears the flags of these rows.
   void forget_changes();
 
-  // REQUIRES for the following: materialise().
+  // REQUIRES for the following: a dense partition has its memory; see materialise().
   float* row(uint32_t slot) const {
     const auto at = shape_.layout.position_of(slot);
     return chunks_[at.chunk] + at.row * stride_;
@@ -101,6 +109,7 @@ class Partition {
     return {chunks_[at.chunk] + at.row * stride_, flags, number_, slot};
   }
   Key key(uint32_t slot) const;
+  // Pointers to all rows, for reading them without a copy.
   PartitionView view() const;
 
   // The following are for sparse partitions.
@@ -108,7 +117,7 @@ class Partition {
   [[gnu::always_inline]] void prefetch_index(uint64_t hash) const {
     __builtin_prefetch(index_.data() + home_of(hash));
   }
-  // Prepares owned_row().
+  // Prefetches what owned_row() reads to find the row's address.
   [[gnu::always_inline]] void prefetch_address(uint32_t slot) const {
     const uint32_t chunk = shape_.layout.position_of(slot).chunk;
     __builtin_prefetch(&chunks_[chunk]);
@@ -126,7 +135,8 @@ class Partition {
   CopyState state;
 
  private:
-  // An entry of the index has 8 bits of the hash above 1 + the slot. 0 is a free entry.
+  // An entry of the index has 8 bits of the hash (its *tag*) in its top byte, and 1 + the slot in
+  // the other 24 bits. 0 is a free entry.
   static constexpr uint32_t kSlotMask = (1U << 24) - 1;
   static uint32_t tag_of(uint64_t hash) { return static_cast<uint32_t>(hash >> 16) & ~kSlotMask; }
   // The index uses linear probing, which starts at home_of() and continues with after().

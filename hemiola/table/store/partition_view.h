@@ -12,20 +12,23 @@
 
 namespace hemiola {
 
-// It stays valid until the set of nodes changes or rows expire. Its values are constant while no
-// worker trains.
+// The view points to the rows and does not copy them. It stays valid until the job's set of nodes
+// changes, or until the table removes rows that have not been used for a long time. Its values are
+// constant while no worker trains.
 struct PartitionView {
   uint32_t number = 0;  // of the partition (store/partitioning.h, or rotation/rotation.h)
   uint32_t rows = 0;
-  uint32_t row_length = 0;
+  uint32_t row_length = 0;  // in floats
 
-  std::vector<float*> chunks;  // the rows lie in chunks of memory; the first row of each
+  std::vector<float*> chunks;  // the start of the first row in each contiguous chunk of memory
   table::ChunkLayout layout;   // maps a row's index to its chunk
   size_t stride = 0;           // floats from one row of a chunk to the next
-  // Row i has the key first_key + i * key_step. With key_step 0, each row is preceded by its key.
+  // Row i has the key first_key + i * key_step. If key_step is 0, each row's key is instead stored
+  // in the 8 bytes before the row.
   uint64_t first_key = 0;
   uint64_t key_step = 0;
-  std::shared_ptr<const void> memory;  // keeps the rows alive if the partition can move away
+  // Keeps the rows allocated if the partition can move to another node while the view exists.
+  std::shared_ptr<const void> memory;
 
   std::span<float> row(uint32_t i) const {
     const auto at = layout.position_of(i);

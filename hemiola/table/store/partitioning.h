@@ -1,10 +1,11 @@
-// How the rows of a table are divided into partitions, which are the unit of ownership, backup and
-// checkpoint.
+// How the rows of a table (a matrix of parameters that is spread over the nodes) are divided into
+// groups called *partitions*. A partition is owned by one node, backed up on another node and
+// written to checkpoints as a unit.
 //
-// No table of locations is kept for the keys (row ids): the partition follows from the key, and
-// each node has a list of the partitions' owners. A sparse table, in which every 64-bit number is a
-// key, hashes its keys. A dense table, whose keys are 0 to n - 1, assigns them round-robin, which
-// spreads the low keys, often the most used ones, over all nodes.
+// Nobody keeps a directory of where each row is. The partition follows from the row's *key* (its
+// id), and each node has a list of the partitions' owners. A sparse table, in which every 64-bit
+// number is a key, hashes its keys. A dense table, whose keys are 0 to n - 1, assigns them
+// round-robin, which spreads the low keys, often the most used ones, over all nodes.
 #pragma once
 
 #include <algorithm>
@@ -39,7 +40,8 @@ class Partitioning {
                     : static_cast<uint32_t>(key.value) & (count() - 1);
   }
 
-  // The following are for dense tables, whose rows have fixed slots in their partitions.
+  // The following are for dense tables, in which each row has a fixed index within its partition,
+  // its *slot*.
   uint32_t slot_of(Key key) const { return static_cast<uint32_t>(key.value >> bits_); }
   Key key_at(uint32_t partition, uint32_t slot) const {
     return Key{uint64_t{slot} << bits_ | partition};
@@ -49,8 +51,8 @@ class Partitioning {
   }
 
  private:
-  uint32_t rows_;
-  uint32_t bits_;
+  uint32_t rows_;  // of the whole table; 0 for a sparse table
+  uint32_t bits_;  // log2 of the number of partitions
 };
 
 }  // namespace hemiola::table

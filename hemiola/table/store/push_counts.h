@@ -1,10 +1,13 @@
-// Counts the pushes to keys of one partition that have no row yet, so that a table can admit only
-// the keys that recur (GrowthLimits::admit_after).
+// Counts the pushes (updates sent by workers) to those keys of an embedding table that have no row
+// of parameters yet. The table can then *admit* a key, that is, create its row, only after a
+// certain number of pushes (GrowthLimits::admit_after). Each partition, which is a group of the
+// table's keys chosen by their hash, has its own counts.
 //
-// Most keys of a long tail are seen once, so the counts must take bounded memory. A counting sketch
-// would fill up in an endless stream, and then admit every key. This is a set-associative cache of
-// counts instead: a key belongs to a bucket of eight, and a full bucket forgets the key that was
-// pushed to least recently. So a count can be too low, but never too high.
+// Most keys of a long tail are seen once, so the counts must take bounded memory. A sketch such as
+// count-min would fill up in an endless stream of keys, and then admit every key. This is a
+// set-associative cache of counts instead: a key belongs to a bucket of eight entries, and a full
+// bucket forgets the key that was pushed to least recently. So a count can be too low, but never
+// too high.
 #pragma once
 
 #include <array>
@@ -27,8 +30,8 @@ class PushCounts {
   size_t bytes() const { return buckets_.size() * sizeof(Bucket); }
 
  private:
-  // An entry has a key's hash above 8 bits of count, and 0 is a free one. The bits of the hash that
-  // are shifted out are equal within a partition, so different keys have different entries.
+  // An entry is (hash << 8) | count, or 0 if it is free. The bits of the hash that are shifted out
+  // are equal within a partition, so different keys have different entries.
   static constexpr uint32_t kCountBits = 8;
   static constexpr uint64_t kCountMask = (1U << kCountBits) - 1;
   static_assert(kCountBits <= kPartitionBits);
@@ -41,7 +44,7 @@ class PushCounts {
   static size_t position_in(const Bucket& bucket, uint64_t hash);
   void grow();
 
-  std::vector<Bucket> buckets_;  // none, or a power of two
+  std::vector<Bucket> buckets_;  // their number is 0 or a power of two
 };
 
 }  // namespace hemiola::table

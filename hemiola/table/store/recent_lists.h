@@ -1,7 +1,9 @@
-// Remembers what was computed for the last few lists of keys.
+// Remembers what was computed for the last few lists of keys. A key identifies a row of parameters
+// in a table of the parameter server.
 //
-// A training step usually names the same list of keys three times: to prefetch, to pull and to
-// push. Comparing two lists is many times cheaper than hashing one, or than looking its keys up.
+// A training step usually names the same list of keys three times: to prefetch the rows, to pull
+// (read) them and to push updates to them. Comparing two lists is many times cheaper than hashing
+// one, or than looking its keys up.
 #pragma once
 
 #include <algorithm>
@@ -17,7 +19,7 @@ namespace hemiola::table {
 template <class Result>
 class RecentLists {
  public:
-  // nullptr if the list is not among the recent ones.
+  // Returns the result that is stored for this list, or nullptr if the list is not a recent one.
   Result* find(std::span<const Key> keys) {
     for (Entry& entry : entries_) {
       if (entry.keys.size() != keys.size() || keys.empty()) continue;
@@ -26,7 +28,9 @@ class RecentLists {
     return nullptr;
   }
 
-  // Replaces the oldest list. Its result is returned to be overwritten, so its memory is reused.
+  // Remembers this list in place of the oldest one. Returns the old list's result, which the caller
+  // overwrites, so that its memory is reused. A list that is too short or too long is not
+  // remembered, and gets the scratch result unremembered_.
   Result& add(std::span<const Key> keys) {
     if (keys.size() < kShortest || keys.size() > kLongest) return unremembered_;
     Entry& entry = entries_[added_++ % entries_.size()];

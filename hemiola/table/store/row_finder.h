@@ -1,7 +1,8 @@
-// Looks up the rows that this node owns by their keys, on behalf of one worker or one other node. A
-// push (update) usually follows a pull (read) of the same keys, so find_or_create() reuses the
-// result of the pull's find(). Rows move in memory only when some expire, so until then the result
-// is still valid.
+// Looks up rows of a parameter table by their keys, among the rows that this node owns (holds the
+// authoritative value of). Each RowFinder serves one local worker or one other node. A push
+// (update) usually follows a pull (read) of the same keys, so find_or_create() reuses the result of
+// the pull's find(). Rows move in memory only when rows that have not been updated for a long time
+// are removed, so until then the result is still valid.
 #pragma once
 
 #include <utility>
@@ -11,16 +12,20 @@
 
 namespace hemiola::table {
 
-// find() returns null values for rows that do not exist or that this node does not own.
+// Both methods return one OwnedRow for each key, whose `values` points to the row's floats. find()
+// sets that pointer to null for rows that do not exist or that this node does not own.
 // find_or_create() also creates missing rows, like RowStore::create_missing(). A result is valid
-// until the next call. `copies` is as in RowStore::find().
+// until the next call. If `copies` is given, find() also copies the rows that it finds into the
+// array that `copies` describes. The table must then be sparse, which means that its keys are
+// arbitrary 64-bit numbers.
 class RowFinder {
  public:
   explicit RowFinder(RowStore& store) : store_(&store) {}
 
   std::span<OwnedRow> find(std::span<const Key> keys, const RowTargets* copies = nullptr) {
     forget_moved_rows();
-    // Dense rows are found without a search.
+    // In a dense table, whose keys are 0 to n - 1, rows are found without a search, so the result
+    // is not worth remembering.
     std::vector<OwnedRow>& rows =
         recent_.add(store_->partitioning().sparse() ? keys : keys.first(0));
     if (rows.size() < keys.size()) rows.resize(keys.size());
@@ -44,7 +49,8 @@ class RowFinder {
   }
 
   RowStore* store_;
-  uint64_t removals_ = 0;
+  uint64_t removals_ = 0;  // the store's count of removals when recent_ was last checked
+  // The results of find() for the last few lists of keys.
   RecentLists<std::vector<OwnedRow>> recent_;
 };
 

@@ -1,11 +1,17 @@
 // The shape of one table's rows and updates, in memory and in messages, and what an update does to
-// a row.
+// a row. A table is a matrix of parameters. Each row is stored by one node, its *owner*, and other
+// nodes may cache copies of it. Workers change a row by sending (*pushing*) updates to its owner.
 //
-// In a table with GrowthLimits the last float of a row is its *growth column*. In a cached copy of
-// a row that is not admitted yet it is minus the number of pushes that the row still needs. The
-// copy thus drops the same updates as the owner, and a worker reads its own pushes from the one
-// that admits the row. Each update that is applied sets the column to 0. A positive value in a
-// stored row is a step of the job after which it has not been updated (owner/row_expiry.h).
+// A table with GrowthLimits may *admit* (create) a row only after a number of pushes to its key,
+// dropping the earlier ones, and may remove rows that are no longer updated. The last float of each
+// row, its *growth column*, serves both purposes:
+//
+// - It is negative in a cached copy of a row that is not admitted yet, where it is minus the number
+//   of pushes that the row still needs. The copy thus drops the same updates as the owner, and a
+//   worker sees its own pushes in the copy, beginning with the push that admits the row.
+// - Each update that is applied sets it to 0.
+// - A positive value in a stored row is the number of a training step after which the row has not
+//   been updated (owner/row_expiry.h).
 #pragma once
 
 #include <algorithm>
@@ -21,7 +27,9 @@ namespace hemiola::table {
 enum class UpdateKind : uint32_t {
   delta,        // is added to the whole row
   coded_delta,  // the same with the table's lossy compression
-  gradient,     // of the row's values, for the table's optimizer; or any update under GrowthLimits
+  // A gradient of the row's parameters, which the table's optimizer applies. Under GrowthLimits a
+  // table without an optimizer uses this kind too, and adds the update to the parameters.
+  gradient,
   // From the holder of a lease (the right to update a row locally), which has run the optimizer
   // itself: a delta for the values, and the optimizer's new state, which replaces the old one.
   write_back,
@@ -41,9 +49,10 @@ class RowFormat {
   // A row has length() floats: values() parameters, followed by the optimizer's state.
   uint32_t length() const { return spec_.row_length; }
   uint32_t values() const { return spec_.values(); }
-  // The table has neither an optimizer nor GrowthLimits, so updates are simply added to rows. They
-  // may then be merged, and rows may be changed in place.
+  // The table has neither an optimizer nor GrowthLimits, so updates are simply added to rows.
+  // Several updates may then be summed into one, and workers may write to rows directly.
   bool adds() const { return adds_; }
+  // A *sparse* table accepts any 64-bit key, and a *dense* one the keys 0 to rows - 1.
   bool is_valid(Key key) const { return spec_.sparse() || key.value < spec_.rows; }
 
   // The kind and the length of the updates that workers pass to Client::push().
@@ -57,15 +66,14 @@ class RowFormat {
   // A RowForm is the encoding of a row in messages. This one is uncompressed.
   const RowForm& float_form() const { return floats_; }
   // The encoding of a row that is sent to another node's cache. The holder of a lease will replace
-  // the optimizer's state, so it gets that without rounding.
+  // the optimizer's state, so it gets the row uncompressed.
   const RowForm& form_of_copy(bool leased) const { return leased && !adds() ? floats_ : read_; }
   const RowForm& form_of(UpdateKind kind) const {
     if (kind == UpdateKind::gradient) return gradient_;
     return kind == UpdateKind::coded_delta ? coded_ : floats_;
   }
 
-  // The size of a key in messages. A sparse table has arbitrary 64-bit keys, and a dense one row
-  // numbers.
+  // The size of a key in messages.
   size_t key_bytes() const { return spec_.sparse() ? 8 : 4; }
   std::byte* put_key(Key key, std::byte* to) const {
     spec_.sparse() ? std::memcpy(to, &key.value, 8) : std::memcpy(to, &key.value, 4);
@@ -77,7 +85,8 @@ class RowFormat {
     return Key{key};
   }
 
-  // `update` is decoded already. The caller holds the row's latch (its lock).
+  // `update` is decoded already, and `step` holds the learning rate. The caller holds the row's
+  // lock.
   void apply(UpdateKind kind, OptimizerStep step, float* row, const float* update) const {
     if (kind == UpdateKind::gradient) {
       if (has_growth_column_) return apply_if_admitted(step, row, update);
@@ -103,6 +112,7 @@ class RowFormat {
   const bool has_growth_column_;
   const bool adds_;
   const VecKernels& kernels_ = vec();
+  // The encodings of uncompressed rows, gradients, compressed deltas, and rows sent to caches.
   RowForm floats_, gradient_, coded_, read_;
 };
 

@@ -1,10 +1,12 @@
 // The partitions (groups of rows) of one parameter table that are on this node, and the look-up of
-// their rows. The node *owns* a partition if it has the primary copy, and not just a backup.
+// their rows. The node *owns* a partition if it has the primary copy, and not just a backup. Rows
+// are addressed by integer *keys*. A *dense* table has the keys 0 .. n-1. In a *sparse* table any
+// 64-bit number is a key, and rows are created on demand.
 //
-// Workers and the event loop use owned rows directly and in parallel. A reader-writer lock protects
-// the partitions' structure. It is taken once for a whole list of keys, and exclusively only to
-// create rows. The values of a row are protected by its latch, a short-lived lock
-// (core/memory/latches.h).
+// Workers and the event loop, which handles the node's messages, use owned rows directly and in
+// parallel. A reader-writer lock protects the partitions' structure. It is taken once for a whole
+// list of keys, and exclusively only to create rows. The values of a row are protected by its
+// latch, a short-lived lock (core/memory/latches.h).
 #pragma once
 
 #include <memory>
@@ -22,20 +24,23 @@ namespace hemiola::table {
 
 class RowStore {
  public:
-  // `spec` must outlive it. The store has no partitions yet. `admit_after` is as in GrowthLimits.
+  // `spec` describes the table, and must outlive the store. The store has no partitions yet. A
+  // sparse table creates (*admits*) a row only at the `admit_after`-th push (update) to its key.
   explicit RowStore(const TableSpec& spec, uint32_t admit_after = 1);
 
+  // Maps keys to partitions.
   const Partitioning& partitioning() const { return shape_.partitioning; }
 
   // Any thread may call the following.
 
   // Sets out[i] to the row of keys[i]. Its `values` are nullptr if the row has not been created, or
-  // if this node does not own its partition. With `copies` it also copies the rows that it finds,
-  // while they are in the processor's cache; the table must then be sparse.
+  // if this node does not own its partition. If `copies` is given, the rows that are found are also
+  // copied there, while they are in the processor's cache; the table must then be sparse.
   void find(std::span<const Key> keys, std::span<OwnedRow> out,
             const RowTargets* copies = nullptr) const;
-  // Completes a result of find(): creates the missing rows of owned partitions. With
-  // `admit_after` this counts as a push to each such key, and those that need more stay missing.
+  // Completes a result of find(): creates the missing rows of owned partitions. If `admit_after` is
+  // above 1, this counts as a push to each such key, and the rows that need more pushes stay
+  // missing.
   void create_missing(std::span<const Key> keys, std::span<OwnedRow> out);
   // How many pushes it takes from now to create the missing row of this key.
   uint32_t pushes_to_admit(Key key) const;
@@ -54,20 +59,22 @@ class RowStore {
 
   // nullptr if this node has no copy of the partition.
   Partition* partition(uint32_t number) const { return partitions_[number].get(); }
-  // Replaces this node's copy by one with initial values.
+  // reset() replaces this node's copy by one with initial values, and drop() deletes it.
   Partition& reset(uint32_t number);
   void drop(uint32_t number);
   // nullptr if this node does not own the partition.
   Partition* owned(uint32_t number) const { return owned_[number]; }
   // These change which partitions are owned. REQUIRES: no worker runs.
-  // `with_flags`: each row gets OwnedRow::flags, which are needed if the job has other nodes.
+  // `with_flags`: each row gets OwnedRow::flags, which say for example whether other nodes cache
+  // it. They are needed only if the job has other nodes.
   void own(uint32_t number, bool with_flags);
   void disown(uint32_t number);
-  // Partition::remove() for an owned partition. REQUIRES: lock(), and no worker uses the table.
+  // Removes the rows at these positions (`slots`) from an owned partition. REQUIRES: lock(), and no
+  // worker uses the table.
   void remove_rows(uint32_t number, std::span<const uint32_t> slots);
   // Grows with each removal, which makes all earlier results of find() invalid.
   uint64_t removals() const { return removals_; }
-  // Makes all partitions of a dense table in one array, which a model's inner loops can index
+  // Allocates all partitions of a dense table in one array, which a model's inner loops can index
   // directly.
   void make_array();
 

@@ -3,8 +3,8 @@
 // Workers differ in speed and may fail, so none of them has a fixed share of the data. The user's
 // training code (the *program*) instead describes its data as a list of blocks. In each pass over
 // the data, the scheduler assigns every block to a worker that is free, and assigns it again if
-// that worker fails. The engine never sees the data: it knows a block only by its index in the plan
-// and by its number of examples.
+// that worker fails. The engine (the Hemiola library, which includes the scheduler) never sees the
+// data: it knows a block only by its index in the plan and by its number of examples.
 //
 //   BlockPlan plan;
 //   for (const Shard& shard : shards) plan.blocks.push_back({.examples = shard.size});
@@ -20,13 +20,16 @@
 
 namespace hemiola {
 
-// Blocks with the same row group or the same column group update the same parameters, so the
-// scheduler avoids assigning them at the same time. Either every block of a plan has both groups
-// and no two blocks have the same pair, or no block has a group.
+// One block. Its *row group* and *column group* are its row and column in the grid. Blocks with the
+// same row group or the same column group update the same parameters, so the scheduler avoids
+// assigning them at the same time. Either every block of a plan has both groups and no two blocks
+// have the same pair, or no block has a group.
 //
-// If parameters move between nodes (the scheme "rotate"), make the larger dimension the row groups,
-// because it is the column groups that move. If each group corresponds to a partition, a set of a
-// table's rows that moves as a whole (RowPartitions), a group's number is that of its partition.
+// Under the synchronisation method "rotate", parameters move to the node that needs them. Those of
+// the column groups move all the time, so use the dimension with more parameters for the row
+// groups. Parameters move in *partitions*, fixed sets of rows of a parameter matrix
+// (RowPartitions). If each group updates one partition, give the group the number of that
+// partition.
 struct BlockSpec {
   static constexpr uint32_t kNoGroup = UINT32_MAX;
 
@@ -42,14 +45,14 @@ struct BlockPlan {
   // that decays from block to block. Otherwise each pass shuffles them.
   bool in_order = false;
 
-  // If true, a worker is assigned each block one block early, so that the program knows its next
-  // block (Work::next) and can prefetch that block's rows.
+  // If true, a worker is assigned its next block before it begins the current one, so that the
+  // program knows its next block (Work::next) and can prefetch that block's parameters.
   bool looks_ahead = false;
 
   // The engine sets `workers_reserve_columns`, `stays` and `homes`; a program need not.
 
-  // If true, the workers take turns with the column groups by themselves, so the scheduler only
-  // keeps them in different row groups, and can assign many blocks at once.
+  // If true, the workers agree among themselves on who uses which column group at any time. The
+  // scheduler then only keeps them in different row groups, and can assign many blocks at once.
   bool workers_reserve_columns = false;
 
   // If true, a block goes to the same node in every pass, as long as that node keeps up with the
@@ -59,8 +62,9 @@ struct BlockPlan {
   // For row groups that are partitions: the rank of the node that holds each one. If it is empty,
   // the partitions are assigned to the nodes round-robin.
   std::vector<uint32_t> homes;
-  // Such a partition moves to another node only if there are at least this many examples to
-  // process.
+  // To balance the load, the scheduler may move such a partition to another node. This is the cost
+  // of a move, expressed in examples. The scheduler weighs it against the examples that the row
+  // group has to be trained on, so partitions with few examples stay where they are.
   uint32_t min_examples_to_move = 0;
 
   uint64_t examples() const {

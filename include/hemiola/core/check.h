@@ -16,7 +16,7 @@
 namespace hemiola {
 
 // Unwinds a worker from a blocking call, because the job is over or a node has failed, left or
-// joined. The text gives the reason. Training code must let this exception pass.
+// joined. The text gives the reason. Training code must let this exception propagate.
 class JobEnded : public std::runtime_error {
  public:
   using std::runtime_error::runtime_error;

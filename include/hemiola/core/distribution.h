@@ -1,4 +1,5 @@
-// Draws the keys (row numbers) of a parameter table at random, each with a given weight.
+// Draws the keys (row numbers) of a parameter table (a matrix, such as one of embeddings) at
+// random, each with a given weight.
 //
 // Training with negative samples draws millions of keys per second from a skewed distribution, so a
 // binary search in cumulative weights is too slow. The alias method (Walker 1977, Vose 1991) needs
@@ -28,7 +29,7 @@ struct SamplerSpec {
   std::shared_ptr<const std::vector<float>> weights;
 };
 
-// It needs 8 bytes per key, or none if it is uniform.
+// A Distribution needs 8 bytes per key, or none if it is uniform.
 //
 // Thread safety: it is immutable, so threads may share it if each has its own Random.
 class Distribution {
@@ -52,15 +53,17 @@ class Distribution {
   bool uniform() const { return slots_.empty(); }
 
  private:
+  // An entry of the alias method's lookup table. There is one for each key, and a draw picks one of
+  // them uniformly.
   struct Slot {
     // The slot yields its own key with probability keep / 2^32, and otherwise its alias `other`.
     uint32_t keep = UINT32_MAX;
-    uint32_t other = 0;
+    uint32_t other = 0;  // relative to the first key
   };
 
   uint32_t first_;
   uint32_t count_;
-  double total_ = 0;
+  double total_ = 0;  // the sum of the weights
   std::shared_ptr<const std::vector<float>> weights_;
   std::vector<Slot> slots_;
 };

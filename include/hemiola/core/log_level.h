@@ -1,5 +1,6 @@
-// The severity of a log message. It has a header of its own because both the protocols and the
-// event stream (events.h) need it.
+// The severity of a log message. It has a header of its own because two layers need it: the code by
+// which the nodes of a job communicate, and the code that reports the events of a training run to
+// the user (events.h).
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 // How the synchronisation scheme `merge` combines the changes that several nodes have made to the
-// same rows.
+// same rows. A row is a vector of parameters, and the model consists of tables (matrices) of rows.
 //
 // Under `merge` each node trains its own copy of all tables, and several times per epoch the nodes
 // exchange their changes, which is called a round. Adding the changes overshoots for a row that
@@ -23,11 +23,12 @@ struct MergePlan {
   enum class Rule : uint8_t {
     // The mean of the changes, weighted by the number of examples that each node has processed.
     mean,
-    // The sum of the changes, scaled down for each row by a curvature that is estimated from
-    // AdaGrad's sums. In every table, the optimiser's state in a row must consist of these sums.
+    // The sum of the changes, scaled down for each row according to the curvature of the loss,
+    // which is estimated from AdaGrad's sums of squared gradients. In every table, the optimiser's
+    // state in a row must consist of these sums.
     adagrad,
-    // The sum of the changes, with its Euclidean norm clipped for each row. This suits embeddings
-    // with a norm of 2 to 4 that are trained by plain SGD.
+    // The sum of the changes, which is shortened for each row if its Euclidean norm exceeds a fixed
+    // limit. This suits embeddings with a norm of 2 to 4 that are trained by plain SGD.
     short_sum,
   };
   Rule rule = Rule::mean;
@@ -35,7 +36,8 @@ struct MergePlan {
   // For `adagrad`: the learning rate, multiplied by the number of rows that move the prediction for
   // one example in the same direction (2 for a product of two embeddings).
   float rate = 0;
-  // For `adagrad`: the constant that the optimiser adds to a sum before it takes the square root.
+  // For `adagrad`: the constant (epsilon) that AdaGrad adds to a sum of squared gradients before it
+  // takes the square root.
   float first_squares = 0;
 
   // How many examples a node must process between two rounds for the cost of a round to be
@@ -56,9 +58,10 @@ struct MergePlan {
   // overshoot.
   std::vector<float> mean_example;
 
-  // For `adagrad` with rows of one value and one sum: the second derivative of the loss of a whole
-  // epoch with respect to each value. It replaces the estimate from AdaGrad's sums, which is too
-  // low for a loss whose gradients vanish where the fit is good, such as the squared error.
+  // For `adagrad` with rows of one value and its sum of squared gradients: the second derivative of
+  // the loss of a whole epoch with respect to each value. It replaces the estimate from AdaGrad's
+  // sums, which is too low for a loss whose gradients vanish where the fit is good, such as the
+  // squared error.
   std::vector<float> curvature;
 };
 

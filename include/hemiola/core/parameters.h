@@ -1,11 +1,11 @@
-// Zero-copy access to the rows of the shared tables (parameter matrices), for one worker while it
-// trains.
+// Zero-copy access to the rows of the tables, for one worker while it trains. A *table* is a matrix
+// of parameters that all workers share, and a *key* is the id of one of its rows.
 //
 // Copying rows out of a parameter server and updates back into it can cost more than the
 // arithmetic of a sparse model. So a worker gets pointers to the rows and updates them in place,
-// and the engine works out what has changed and passes it on to the other nodes. The training code
-// is the same whether a row is owned by this node, is a cached copy of another node's row, or is
-// part of a local replica of the whole model.
+// and the engine (Hemiola's library) works out what has changed and passes it on to the other
+// nodes. The training code is the same whether a row is stored by this node, is a cached copy of
+// another node's row, or is part of a local replica of the whole model.
 //
 // Training proceeds in steps, usually one for each batch of examples:
 //
@@ -47,10 +47,11 @@ class Parameters {
 
   // Identifies a request made with prepare_sample().
   struct Samples {
-    uint32_t ticket = 0;
+    uint32_t ticket = 0;  // the engine's number for the request
   };
 
-  // Requests for samples that were made during one block for the steps of a later one.
+  // Requests that were made with prepare_sample() during one block for the steps of a later one.
+  // `block` and `epoch` identify that later block.
   struct PreparedSamples {
     uint32_t block = 0;
     uint32_t epoch = 0;
@@ -59,15 +60,17 @@ class Parameters {
 
   virtual ~Parameters() = default;
 
-  // Returns the whole table as an array if all its rows are on this node and never move. A kernel
-  // may then index the rows without calling rows(). The answer is constant during a run.
+  // Returns the whole table as an array if all its rows are on this node and never move. The
+  // training code may then index the rows without calling rows(). The answer is constant during a
+  // run.
   virtual std::optional<Direct> direct(TableId table) = 0;
 
   // Sets out[i] to the row of keys[i]; keys may repeat. Blocks until all these rows are on this
-  // node and as fresh as the synchronisation scheme requires. The pointers are valid until the next
-  // step() or release_rows(). With Access::write the rows may be changed in place, and other
-  // workers receive the difference as an additive update. The rows of a table that applies an
-  // optimizer to pushed gradients (Table::push()) can only be read.
+  // node and as fresh as the job's method of synchronisation (such as SSP) requires. The pointers
+  // are valid until the next step() or release_rows(). With Access::write the rows may be changed
+  // in place, and other workers receive the difference as an additive update. If a table has an
+  // optimizer of its own, to which workers send gradients with Table::push(), its rows can only be
+  // read here.
   virtual void rows(TableId table, std::span<const Key> keys, Access access,
                     std::span<float*> out) = 0;
 
@@ -93,8 +96,9 @@ class Parameters {
                         uint32_t last) = 0;
 
   // Announces that steps first .. last - 1, where step 0 is the current one, will draw `n` keys in
-  // total from a sampler, for example as negative examples. Samplers are numbered in the order in
-  // which they were declared. Never blocks.
+  // total from a sampler (a probability distribution over a table's keys), for example as negative
+  // examples. Samplers are numbered in the order in which the training code declared them. Never
+  // blocks.
   virtual Samples prepare_sample(uint32_t sampler, uint32_t n, uint32_t first, uint32_t last) = 0;
 
   // Fills `keys` with the next keys of a request; get their rows with rows(). The engine chooses

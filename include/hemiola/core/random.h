@@ -2,10 +2,11 @@
 //
 // Nodes must agree on initial values and on the order of the data without sending them, and a seed
 // must replay a simulated run exactly. The standard library does not specify its distributions or
-// its shuffle, so it cannot guarantee either. This header provides a hash for values that are a
-// pure function of their position, and a small generator for sequences. Neither is cryptographic.
+// its shuffle, so it cannot guarantee either. This header provides a hash, mix(), for values that
+// must depend only on a seed and an index, and a small generator, Random, for sequences. Neither is
+// cryptographic. For example, this shuffles the examples of one block (part) of the training data:
 //
-//   Random random(mix(seed, epoch, block));  // the same sequence on whichever node gets the block
+//   Random random(mix(seed, epoch, block));  // the same sequence on every node
 //   shuffle(examples, random);
 #pragma once
 
@@ -44,10 +45,12 @@ class Random {
     return ((*this)() >> 32) * n >> 32;
   }
 
+  // A number in [0, 1), or in [low, high).
   constexpr double uniform() { return static_cast<double>((*this)() >> 11) * 0x1.0p-53; }
   constexpr double uniform(double low, double high) { return low + (high - low) * uniform(); }
-  bool chance(double p) { return uniform() < p; }
+  bool chance(double p) { return uniform() < p; }  // true with probability p
 
+  // A sample of the standard normal distribution.
   double normal() {
     const double u = 1.0 - uniform();
     return std::sqrt(-2.0 * std::log(u)) * std::cos(6.283185307179586 * uniform());

@@ -1,5 +1,7 @@
 // The rule by which a parameter table turns a gradient that a worker has pushed (sent to it) into a
-// change of a row.
+// change of a row. A table is a matrix of parameters, such as embeddings, whose rows are addressed
+// by ids and spread over the nodes. In the example below, `run` is the training program's handle to
+// Hemiola, and `dim` is the number of values in a row.
 //
 // Optimizers such as AdaGrad keep state for every parameter. If each worker applied them, that
 // state would have to be merged between nodes, which most optimizers do not allow. A table
@@ -21,7 +23,7 @@ struct RowOptimizer {
     add,              // row += update; there is no learning rate and no state
     sgd,              // no state
     adagrad,          // one sum of squared gradients for each value
-    rowwise_adagrad,  // one sum for the row, of the mean squared gradient
+    rowwise_adagrad,  // one sum per row, to which each step adds the mean squared gradient
     adam,             // two moments for each value, as in PyTorch's SparseAdam
   };
 
@@ -35,7 +37,8 @@ struct RowOptimizer {
   float beta2 = 0.999F;   // Adam
 
   bool adds() const { return kind == Kind::add; }
-  // The floats of state that follow the `dim` values of a row. They start as zeros.
+  // The number of floats of optimizer state that follow the `dim` values of a row. They start as
+  // zeros.
   uint64_t state_length(uint64_t dim) const {
     if (kind == Kind::adagrad) return dim;
     if (kind == Kind::adam) return 2 * dim;

@@ -33,6 +33,7 @@ struct Initialiser {
   const float* given = nullptr;
 };
 
+// Whether a worker only reads the rows that it asks for, or also changes them.
 enum class Access : uint8_t { read, write };
 
 struct TableSpec {
@@ -44,8 +45,9 @@ struct TableSpec {
   // How many of these floats are the model's values; 0 means all.
   uint32_t value_columns = 0;
   Initialiser init;
-  // By default, updates are added to the rows. With any other optimizer, the columns after the
-  // values are its state, and rows change only through Table::push(), not in place.
+  // The rule by which an update changes a row. By default, updates are simply added. With an
+  // optimizer such as AdaGrad, the columns after the values are its state. Workers must then send
+  // gradients with Table::push(), and may not write to the rows directly.
   RowOptimizer optimizer = {};
 
   bool sparse() const { return rows == 0; }
@@ -53,10 +55,10 @@ struct TableSpec {
 };
 
 // Divides the rows first .. first + rows - 1 of a table round-robin into `count` partitions: row
-// first + i belongs to partition i % count. Under the scheme `rotate`, a partition moves between
-// nodes as a whole.
+// first + i belongs to partition i % count. Under the synchronisation scheme `rotate`, a partition
+// moves as a whole to the node that needs it next.
 struct RowPartitions {
-  std::string name;  // "users"
+  std::string name;  // what the rows stand for, such as "users"
   uint32_t first = 0, rows = 0, count = 1;
 
   uint32_t rows_in(uint32_t partition) const { return (rows - partition + count - 1) / count; }

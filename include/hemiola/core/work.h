@@ -18,15 +18,15 @@ namespace hemiola {
 // after all, for example after a node has failed or joined, so the result of a block must not
 // depend on them.
 struct Work {
-  // An index into BlockPlan::blocks.
+  // The number of the block, which is its index in the list of all blocks (BlockPlan::blocks).
   uint32_t block = 0;
   // The pass over the data, counted from 0.
   uint32_t epoch = 0;
   // The block that this worker will process after `block`, if that is already decided.
   std::optional<uint32_t> next;
-  // The last block whose turn on this worker is already decided, which may be `block` itself. Under
-  // the scheme "rotate", where partitions of rows move between nodes, it tells which partition to
-  // request early.
+  // The last of the blocks that are already planned for this worker, which may be `block` itself.
+  // Under the synchronisation scheme "rotate", where partitions (groups of rows of a table) move to
+  // the node that needs them next, it tells which partition to request early.
   std::optional<uint32_t> last_known = {};
 };
 
@@ -38,8 +38,8 @@ struct Work {
 // did. After a failure a hook may run again from its first round, so it must be safe to repeat.
 struct Hook {
   enum class When : uint8_t {
-    // At the start of a run, of a resumed run, and after a node has failed, left or joined. Some
-    // blocks may have been processed in part.
+    // When training starts or resumes from a checkpoint, and after a node has failed, left or
+    // joined. Some blocks may have been processed in part.
     start,
     // After a loop over blocks, and in any other collective operation (a call that all workers make
     // together) that follows a push of updates to a table.
@@ -48,7 +48,8 @@ struct Hook {
     save,
   };
   When when = When::start;
-  // Counted from 0 each time that the hook runs.
+  // A hook consists of a fixed number of rounds. This is the current one, counted from 0 each time
+  // that the hook runs.
   uint32_t round = 0;
   // The number of this worker, and how many there are on all nodes. Use them to divide the work.
   uint32_t worker = 0, workers = 1;

@@ -5,7 +5,7 @@
 //   BigArray<float> values;
 //   values.bytes().keep_in(path);  // from now on it grows on disk
 //   values.push_back(1.5F);
-//   values.bytes().save(path);     // later runs use BigBytes::mapped(path, size)
+//   values.bytes().save(path);     // a later process uses BigBytes::mapped(path, size)
 #pragma once
 
 #include <algorithm>
@@ -42,7 +42,8 @@ class BigBytes {
   // it is first copied into memory.
   static BigBytes mapped(const std::string& path, uint64_t size);
   bool is_mapped() const { return mapped_ && file_ < 0; }
-  // Sets the page checksums (page_sums.h) against which fits() and check() verify a mapped file.
+  // Sets the checksums, one for each page of the file (page_sums.h), against which fits() and
+  // check() verify a mapped file.
   void expect(std::vector<uint32_t> sums);
 
   std::byte* data() const { return data_; }
@@ -69,7 +70,8 @@ class BigBytes {
     return !sums_ || begin == end || sums_->fit({data_, size_}, begin, end);
   }
   // Call this before reading a range that fits() has not verified. If the range is damaged, it
-  // deletes the file, so that the next run rebuilds it, and throws DiskError.
+  // deletes the file, so that the program rebuilds it when it is next started, and throws
+  // DiskError.
   void check(size_t begin, size_t end) const;
   std::string damaged_text() const { return path_ + " is damaged: its checksum is wrong"; }
 
@@ -87,7 +89,7 @@ class BigBytes {
   std::shared_ptr<PageSums> sums_;
 };
 
-// The subset of std::vector<T> that data readers need.
+// The subset of std::vector<T> that the parsers of training data need.
 template <class T>
 class BigArray {
   static_assert(std::is_trivially_copyable_v<T>);

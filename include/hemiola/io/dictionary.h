@@ -2,7 +2,7 @@
 //
 // Data sets can have many millions of names, so all names are concatenated in one array and found
 // through an open-addressing hash table. This costs about 20 bytes per name besides its characters,
-// needs no allocation per name, and lets a dictionary be mapped from a file.
+// needs no allocation per name, and lets a dictionary be memory-mapped from a file.
 //
 // Thread safety: like std::vector.
 #pragma once
@@ -16,15 +16,15 @@
 
 namespace hemiola {
 
-// This hash must never change, because data caches and the choice of held-out examples depend on
-// it.
+// This hash must never change, because the files that cache parsed data sets and the choice of
+// held-out examples depend on it.
 uint64_t hash_of(std::string_view text);
 
 class Dictionary {
  public:
   static constexpr uint32_t kNone = UINT32_MAX;
 
-  // Returns the number of `name`, and adds it if it is new. This invalidates views from name().
+  // Returns the id of `name`, and adds it if it is new. This invalidates views from name().
   // Throws Error if there are 2^32 - 1 names already.
   uint32_t add(std::string_view name);
 
@@ -43,11 +43,12 @@ class Dictionary {
   }
 
   uint32_t size() const { return static_cast<uint32_t>(begin_.size() - 1); }
-  uint64_t characters() const { return text_.size(); }
+  uint64_t characters() const { return text_.size(); }  // the total length of all names
 
   void clear();  // keeps the memory
 
-  template <class Fields>  // a visitor that saves or maps the arrays
+  // Passes each array, with its name, to a visitor that saves it to a file or maps it from one.
+  template <class Fields>
   void fields(Fields& f) {
     f("text", text_), f("begin", begin_), f("slots", slots_);
   }
@@ -65,7 +66,7 @@ class Dictionary {
   void grow();
 
   BigArray<char> text_;
-  BigArray<uint64_t> begin_ = {0};  // offsets into text_, by id, followed by its size
+  BigArray<uint64_t> begin_ = {0};  // offsets into text_, by id, followed by text_.size()
   BigArray<Slot> slots_;            // the size is 0 or a power of two; at most 5/8 are in use
 };
 

@@ -2,8 +2,8 @@
 // through the FileStore interface, which tests replace in order to make any call fail or to
 // simulate a crash after it.
 //
-// As in POSIX, only the contents of synced files and the names in synced folders are guaranteed to
-// survive a crash.
+// As in POSIX, only the contents of files after File::sync() and the names in folders after
+// sync_folder() (both like fsync) are guaranteed to survive a crash.
 #pragma once
 
 #include <cerrno>
@@ -17,7 +17,8 @@
 
 namespace hemiola {
 
-// Thrown when a disk fails or is full. The text names the file.
+// Thrown when a disk fails or is full. `text` is the error message, which names the file, and
+// `error_number` is an errno value.
 class DiskError : public Error {
  public:
   explicit DiskError(const std::string& text, int error_number = 0)
@@ -48,11 +49,12 @@ class FileStore {
   // The parent folder must exist; EEXIST if the folder exists.
   [[nodiscard]] virtual int make_folder(const std::string& path) const = 0;
   [[nodiscard]] virtual int sync_folder(const std::string& path) const = 0;
-  // Whether finished files are sent to another machine, whose folders this one cannot see.
+  // True for a store that sends each completely written file to another machine, whose folders this
+  // machine cannot see.
   virtual bool is_remote() const { return false; }
 };
 
-// The real disk.
+// Returns the FileStore that writes to the real file system.
 const FileStore& disk();
 
 // Returns the sorted names in a folder, or none if the folder is missing.

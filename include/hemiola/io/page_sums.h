@@ -1,5 +1,6 @@
-// Verifying a large cached file before training would mean reading all of it. PageSums instead
-// keeps one checksum per page, so that each page can be verified when it is first used.
+// Parsed training data are cached in large files. Checking such a file for corruption before
+// training would mean reading all of it. PageSums instead keeps one checksum per page of 4096
+// bytes, so that each page can be verified when it is first used.
 #pragma once
 
 #include <atomic>
@@ -21,13 +22,13 @@ class PageSums {
   // The checksum of page number `page` of `bytes`.
   static uint32_t of_page(std::span<const std::byte> bytes, size_t page);
 
-  // Whether the pages that contain the bytes [begin, end) match their checksums. An intact page is
-  // verified only once. Thread-safe.
+  // Whether the pages that contain the range [begin, end) of `bytes`, the whole content, match
+  // their checksums. An intact page is verified only once. Thread-safe.
   bool fit(std::span<const std::byte> bytes, size_t begin, size_t end);
 
  private:
   const std::vector<uint32_t> sums_;
-  std::vector<std::atomic<bool>> fits_;  // by page: it has been verified
+  std::vector<std::atomic<bool>> fits_;  // by page: its checksum was found to match
 };
 
 }  // namespace hemiola

@@ -3,7 +3,7 @@
 //
 //   8 bytes   length of the header, little-endian
 //   header    JSON: {"name": {"dtype": "F32", "shape": [2, 3], "data_offsets": [0, 24]}, ...,
-//             "__metadata__": {"key": "text"}}, then blanks
+//             "__metadata__": {"key": "text"}}, padded with spaces
 //   data      the tensors, row by row, little-endian; offsets count from here, without gaps
 //
 // Source: the format's README, github.com/huggingface/safetensors.
@@ -37,7 +37,8 @@ using TextPairs = std::map<std::string, std::string>;
 // atomically on commit(), and not at all without it. All methods throw Error if the disk fails.
 class SafetensorsWriter {
  public:
-  // REQUIRES: all names differ, and none is "__metadata__". `store` performs the file operations.
+  // REQUIRES: all names differ, and none is "__metadata__". `store` performs the file operations;
+  // the default uses the local file system.
   SafetensorsWriter(std::string path, const std::vector<TensorInfo>& tensors,
                     const TextPairs& metadata = {}, const FileStore& store = disk());
 
@@ -62,14 +63,14 @@ class SafetensorsWriter {
   Publisher file_;
   std::vector<std::byte> buffer_;
   uint64_t expected_ = 0;  // size of the whole file
-  uint64_t bytes_ = 0;     // so far, with the buffer
-  uint32_t crc_ = 0;       // without the buffer
+  uint64_t bytes_ = 0;     // written so far, including those in the buffer
+  uint32_t crc_ = 0;       // of the bytes that have left the buffer
   bool finished_ = false;
 };
 
 // A memory-mapped file whose header has been validated against the file's size. Throws Error,
-// beginning with the path, if the file is invalid. Tensors of types other than DType are tolerated
-// but cannot be read.
+// beginning with the path, if the file is invalid. Tensors of types that DType does not list are
+// tolerated but cannot be read.
 class SafetensorsFile {
  public:
   explicit SafetensorsFile(std::string path);
@@ -83,9 +84,9 @@ class SafetensorsFile {
   uint64_t bytes() const { return size_; }
   uint32_t crc32() const;  // of the whole file, as in zlib, gzip and zip
 
-  // nullptr if there is none.
+  // Returns nullptr if no tensor has this name.
   const TensorInfo* find(std::string_view name) const;
-  // Throws Error if it is missing, or has a different type or number of dimensions.
+  // Throws Error if the tensor is missing, or has a different type or number of dimensions.
   const TensorInfo& tensor(std::string_view name, DType dtype, size_t dimensions) const;
   // Returns the tensor's bytes, which may be unaligned. REQUIRES: `tensor` is from this file.
   std::span<const std::byte> data(const TensorInfo& tensor) const;

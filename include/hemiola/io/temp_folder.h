@@ -12,7 +12,8 @@
 
 namespace hemiola::test {
 
-// Creates a new folder, and removes it with its files.
+// The constructor creates a new folder, and the destructor removes it with its files. The `name` in
+// each method is that of a file in this folder.
 class TempFolder {
  public:
   TempFolder() {
@@ -26,6 +27,7 @@ class TempFolder {
 
   std::string path(const std::string& name) const { return path_ / name; }
 
+  // Returns the path of the file.
   std::string write(const std::string& name, const std::string& content) const {
     std::ofstream(path(name), std::ios::binary) << content;
     return path(name);

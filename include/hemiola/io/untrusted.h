@@ -27,10 +27,11 @@ int open_regular_file(const std::string& path, int flags);
 std::string read_regular_file(const std::string& path);
 
 // A cache of parsed training data holds arrays of indexes that training uses without checking them,
-// so a cache that was made elsewhere must not be used. mark_as_made_here() records the inode number
-// and the change time of a new file in `folder`. The file system chooses both, so copying or
-// unpacking does not keep them. It throws DiskError if it cannot write. was_made_here() checks that
-// they still match.
+// so a cache that was made elsewhere must not be used. mark_as_made_here() creates a file in the
+// cache's `folder`, and records that file's inode number and change time. The file system chooses
+// both, so copying the folder or extracting it from an archive does not keep them. The function
+// throws DiskError if it cannot write. was_made_here() checks that the file still has the recorded
+// values.
 void mark_as_made_here(const std::string& folder);
 bool was_made_here(const std::string& folder);
 

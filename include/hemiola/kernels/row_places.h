@@ -1,7 +1,8 @@
-// The addresses of the rows on which a kernel works.
+// The addresses of the rows of parameters on which a kernel (a vectorised numerical routine) works.
 //
-// Rows are contiguous in a local matrix, but scattered when they come from a distributed table.
-// RowPlaces describes both cases, so that one kernel serves both without copying.
+// Rows are contiguous in a local matrix, but scattered when they come from a table, which is a
+// matrix whose rows are distributed over the nodes. RowPlaces describes both cases, so that one
+// kernel serves both without copying.
 #pragma once
 
 #include <cstddef>
@@ -14,8 +15,9 @@ struct RowPlaces {
   float* base = nullptr;
   size_t stride = 0;
 
-  // Always inlined, because code compiled per instruction set must not emit shared functions (see
-  // vec_kernels.h).
+  // Always inlined, because kernels are compiled once for each instruction set. The linker would
+  // keep only one out-of-line copy for all of them, which might use instructions that the CPU lacks
+  // (see vec_kernels.h).
   [[gnu::always_inline]] float* operator[](size_t i) const {
     return at ? at[i] : base + i * stride;
   }

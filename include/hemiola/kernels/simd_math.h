@@ -1,9 +1,10 @@
-// Elementary functions on SIMD registers of W floats, for kernels that are compiled once per
-// instruction set (vec_pack.h).
+// Elementary functions on SIMD registers of W floats (Floats<W>), for compute kernels that are
+// compiled once per instruction set (vec_pack.h). Unless noted otherwise, they work on each lane
+// separately.
 //
-// The standard library's functions are scalar and would dominate the time of a kernel. These reduce
-// the argument to a small range, in which a Taylor polynomial is accurate to the last bits of a
-// float.
+// The standard library's functions are scalar and would dominate the time of a kernel. The
+// functions here reduce the argument to a small range, in which a Taylor polynomial is accurate to
+// the last bits of a float.
 #pragma once
 
 #include "hemiola/kernels/vec_pack.h"
@@ -15,6 +16,7 @@ namespace {
 template <size_t W>
 using Ints = typename Pack<W>::Bits;
 
+// load() and store() need no alignment, because Pack<W>::Place is the register's unaligned type.
 template <size_t W>
 HEMIOLA_INLINE Floats<W> load(const float* from) {
   return *reinterpret_cast<const typename Pack<W>::Place*>(from);
@@ -40,6 +42,7 @@ HEMIOLA_INLINE Floats<W> magnitude(Floats<W> x) {
   return __builtin_bit_cast(Floats<W>, __builtin_bit_cast(Ints<W>, x) & 0x7fffffff);
 }
 
+// The maximum over all lanes.
 template <size_t W>
 HEMIOLA_INLINE float largest_of(Floats<W> v) {
   if constexpr (W == 1) {
@@ -89,7 +92,7 @@ HEMIOLA_INLINE Floats<W> root(Floats<W> x) {
   return x * inverse_root<W>(x + 1e-30f);
 }
 
-// e^x for x <= 88; 0 below -87, so that nothing is denormal.
+// e^x for x <= 88; 0 below -87, so that no result is a denormal number.
 template <size_t W>
 HEMIOLA_INLINE Floats<W> power(Floats<W> x) {
   constexpr float kShift = 12582912.f;  // adding it rounds to an integer, held in the low bits
@@ -110,7 +113,7 @@ HEMIOLA_INLINE Floats<W> power(Floats<W> x) {
   return tiny ? zero : sum * __builtin_bit_cast(Floats<W>, exponent);
 }
 
-// log(1 + exp(x)), and its derivative 1 / (1 + exp(-x)).
+// `value` is log(1 + exp(x)), and `slope` is its derivative 1 / (1 + exp(-x)).
 template <size_t W>
 struct Softplus {
   Floats<W> value, slope;
@@ -134,7 +137,7 @@ template <size_t W>
 struct CosSin {
   Floats<W> cos, sin;
 
-  // Accurate for angles of up to a few thousand revolutions.
+  // x is in radians. The results are accurate for angles of up to a few thousand revolutions.
   HEMIOLA_INLINE explicit CosSin(Floats<W> x) {
     constexpr float kShift = 12582912.f;
     const Floats<W> shifted = x * 0.636619772f + kShift;

@@ -1,10 +1,12 @@
 // Matrix multiplication for kernels that are compiled once per instruction set (vec_pack.h).
 //
 // A BLAS needs contiguous matrices, but the rows of a parameter table are scattered in memory
-// (RowPlaces gives the address of each). This follows Goto, van de Geijn: Anatomy of
-// High-Performance Matrix Multiplication (2008). The right factor is first packed into panels
-// (Packed::pack_rows or pack_columns). Packed::multiply then accumulates tiles of the result in
-// registers, and reads the left factor in place. kWidth is the number of floats in a register.
+// (RowPlaces gives the address of each). The code here follows Goto, van de Geijn: Anatomy of
+// High-Performance Matrix Multiplication (2008). The right factor is first *packed*, that is,
+// copied into *panels*, each of which holds a few adjacent columns contiguously (Packed::pack_rows
+// or pack_columns). Packed::multiply then accumulates *tiles* (small rectangles) of the result in
+// registers, and reads the left factor in place. kWidth is the number of floats in a register, and
+// Floats<kWidth> is such a register.
 #pragma once
 
 #include <utility>
@@ -15,7 +17,8 @@
 namespace hemiola {
 namespace {
 
-// Calls tile.template operator()<R>(i) for tiles of R rows that cover m.
+// Covers m rows with tiles, and calls tile.template operator()<R>(i) for the tile of R rows that
+// begins at row i. The rows that are left over get tiles of 4 rows or of 1.
 template <size_t R, class Tile>
 HEMIOLA_INLINE void in_tiles(size_t m, const Tile& tile) {
   size_t i = 0;
@@ -50,20 +53,21 @@ HEMIOLA_INLINE void transpose(Floats<kWidth> (&x)[kWidth]) {
 
 // Computes the columns of the product that belong to one panel. left.from<R>(i, k) returns a cursor
 // over the left factor, whose [r] is element (i + r, k) and whose next() advances to column k + 1.
-// Left::kDepth is the number of columns to process in one pass, and Left::rows(v) is the height of
-// a tile that is v registers wide.
+// Left::kDepth is the largest number of the left factor's columns that one ProductPanel handles,
+// and Left::rows(v) is the height of a tile that is v registers wide.
 template <class Left>
 struct ProductPanel {
   Left left;
-  size_t from, depth;  // the range of the left factor's columns
+  size_t from, depth;  // the first of the left factor's columns to use, and their number
   const float* panel;
   size_t apart;  // the stride of the panel's rows
   size_t n;      // the number of columns to write
-  float scale;
-  float* c;   // the result
-  size_t ld;  // the row stride of c
-  bool add;   // add to c instead of overwriting it
+  float scale;   // multiplies the product
+  float* c;      // the result
+  size_t ld;     // the row stride of c
+  bool add;      // add to c instead of overwriting it
 
+  // Computes the tile that begins at row i, is R rows high and is V registers wide.
   template <size_t V, size_t R>
   HEMIOLA_INLINE void tile(size_t i) const {
     Floats<kWidth> sums[R][V] = {};
@@ -100,13 +104,14 @@ struct ProductPanel {
   }
 };
 
-// A packed matrix consists of panels that are V registers wide, each with its k rows stored
-// consecutively. The last panel is only as wide as needed, rounded up to kStep columns and padded
-// with zeros.
+// A packed matrix of k rows and n columns consists of panels that are V registers wide, each with
+// its k rows stored consecutively. The last panel is only as wide as needed, rounded up to a
+// multiple of kStep columns and padded with zeros.
 template <size_t V, size_t kStep>
 struct Packed {
   static constexpr size_t kPanel = V * kWidth;
 
+  // The width of the panel that begins at column j.
   static HEMIOLA_INLINE size_t width_at(size_t j, size_t n) {
     const size_t left = (n - j + kStep - 1) / kStep * kStep;
     return left < kPanel ? left : kPanel;
@@ -172,7 +177,8 @@ struct Packed {
   }
 
  private:
-  // Packs one register's width of columns, from row z onwards. Rows from n onwards count as zero.
+  // Packs the kWidth rows of `rows` that begin at row z as columns of a panel that is `width` wide.
+  // Rows from n onwards count as zero.
   static HEMIOLA_INLINE void pack_strip(const RowPlaces& rows, size_t z, size_t n, size_t depth,
                                         float* to, size_t width) {
     const float* from[kWidth];

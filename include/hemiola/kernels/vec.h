@@ -15,13 +15,16 @@
 
 namespace hemiola {
 
+// `baseline` uses only the instructions that every processor of the architecture has.
 enum class Simd : uint8_t { baseline, avx2, avx512 };
 
 // The widest instruction set that both this machine and this build support.
 Simd simd_here();
 
-// K::baseline, K::avx2 and K::avx512 come from one `*simd.cc` file that is compiled for each
-// instruction set. K::plain is a scalar reference for tests. REQUIRES: simd <= simd_here().
+// K is a struct of function pointers, such as VecKernels. Its static instances K::baseline, K::avx2
+// and K::avx512 come from one `*simd.cc` file that is compiled for each instruction set. A further
+// instance, K::plain, is a scalar reference implementation for tests.
+// REQUIRES: simd <= simd_here().
 template <class K>
 const K& kernels_for(Simd simd = simd_here()) {
   HEMIOLA_CHECK(simd <= simd_here());
@@ -32,7 +35,8 @@ const K& kernels_for(Simd simd = simd_here()) {
   return K::baseline;
 }
 
-// Thread safety: any thread, at any time. Keep the reference outside of hot loops.
+// Returns the best variant of the vector operations. Call it once before an inner loop and keep the
+// reference. Thread safety: any thread may call it at any time.
 inline const VecKernels& vec() {
   static const VecKernels& chosen = kernels_for<VecKernels>();
   return chosen;

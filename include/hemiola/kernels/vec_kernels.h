@@ -1,4 +1,5 @@
-// The float kernels of one instruction set, as function pointers; vec.h selects them.
+// Vectorised operations on arrays of floats (kernels), as a struct of function pointers. There is
+// one instance for each instruction set, and vec.h selects the best one for the processor.
 //
 // A file that is compiled for several instruction sets must not include headers with inline
 // functions. The linker keeps only one copy of such a function, and might keep one with
@@ -14,7 +15,9 @@ namespace hemiola {
 // reads and writes each float once, and the last writer wins. No kernel calls other code, blocks or
 // throws.
 struct VecKernels {
-  static const VecKernels plain, baseline, avx2, avx512;  // kernels/vec.h
+  // `plain` is a scalar reference for tests, and `baseline` runs on every processor of the
+  // architecture.
+  static const VecKernels plain, baseline, avx2, avx512;
 
   void (*copy)(float* to, const float* from, size_t n) = nullptr;
   void (*add)(float* to, const float* from, size_t n) = nullptr;            // to += from
@@ -22,15 +25,16 @@ struct VecKernels {
   void (*axpy)(float* to, float a, const float* from, size_t n) = nullptr;  // to += a * from
   float (*dot)(const float* x, const float* y, size_t n) = nullptr;
 
-  // For a cached row `value` whose last synchronised state is `base`: delta = value - base, then
-  // base = value. Returns whether any delta differs from +0.
+  // `value` is a node's cached copy of a row of parameters, and `base` is what that copy was when
+  // it was last synchronised. This extracts the local changes: delta = value - base, then base =
+  // value. Returns whether any delta differs from +0.
   bool (*take_delta)(const float* value, float* base, float* delta, size_t n) = nullptr;
 
-  // Rebases a cached row and keeps its local changes: value = fresh + (value - base), then base =
-  // fresh.
+  // Brings such a copy up to date with the newly received values `fresh`, and keeps its local
+  // changes: value = fresh + (value - base), then base = fresh.
   void (*refresh)(float* value, float* base, const float* fresh, size_t n) = nullptr;
 
-  // to = also = (x + y) * by, rounded alike on every machine. `also` may be x or y itself.
+  // to = also = (x + y) * by, rounded identically on every machine. `also` may be x or y itself.
   void (*add_and_scale)(float* to, float* also, const float* x, const float* y, float by,
                         size_t n) = nullptr;
   // Compares the bits, not the numeric values.

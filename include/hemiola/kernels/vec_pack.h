@@ -1,11 +1,14 @@
 // Building blocks for writing a SIMD kernel once and compiling it for several instruction sets.
 //
 // A kernel is a template on the register width W, written with the compiler's vector extensions.
-// sweep() applies it to an array, using narrower registers for the remainder; CopyPart is the
-// simplest example.
+// It is a struct (a *part*) whose method run<W>(i) handles the W floats from index i on; CopyPart
+// is the simplest example. sweep() applies it to an array, using narrower registers for the
+// remainder.
 //
 // Include this header only in files that are compiled with HEMIOLA_SIMD defined as baseline, avx2
-// or avx512. Everything is in an unnamed namespace, so that the linker cannot mix up the variants.
+// or avx512, where baseline means the vector instructions that every supported processor has.
+// Everything is in an unnamed namespace, so that the linker cannot mix up the code for different
+// instruction sets.
 #pragma once
 
 #include <cstddef>
@@ -16,6 +19,7 @@ namespace {
 enum Width : size_t { baseline = 4, avx2 = 8, avx512 = 16 };  // floats in a register
 constexpr size_t kWidth = HEMIOLA_SIMD;
 
+// The asm constraint for a value that is read and written in a vector register, on x86-64 and ARM.
 #if defined(__x86_64__)
 #define HEMIOLA_VECTOR_REGISTER "+v"
 #else
@@ -43,9 +47,10 @@ struct Pack<1> {
 template <size_t W>
 using Floats = typename Pack<W>::Value;
 
-// The empty asm statement makes the register the only source of the value. The compiler then cannot
-// reload it after another thread has changed it, nor turn a loop into a call of memcpy, which the
-// thread sanitizer would check.
+// HEMIOLA_LOAD declares the variable `name` and loads W floats into it. The empty asm statement
+// makes the register the only source of the value. The compiler then cannot reload it after another
+// thread has changed it, nor turn a loop into a call of memcpy, in which the thread sanitizer would
+// report such intended races.
 #define HEMIOLA_LOAD(W, name, from)                                                       \
   typename Pack<W>::Value name = *reinterpret_cast<const typename Pack<W>::Place*>(from); \
   asm("" : HEMIOLA_VECTOR_REGISTER(name))
@@ -82,6 +87,7 @@ struct CopyPart {
   }
 };
 
+// The sum of the lanes of v.
 template <size_t W>
 HEMIOLA_INLINE float sum_of(typename Pack<W>::Value v) {
   if constexpr (W == 16) {

@@ -1,4 +1,5 @@
-// A minimal, read-only web server, which shows the report of a running job.
+// A minimal, read-only web server, which serves the web page that reports on a running training
+// job.
 //
 // It answers GET and HEAD with whatever a handler returns, and knows nothing of files. One thread
 // serves all connections without blocking on any of them, and each connection carries one request.
@@ -50,8 +51,9 @@ class HttpServer {
   // Whether only this machine can connect.
   bool is_loopback() const;
 
-  // Waits until a client can be served, and does what is possible without waiting again. A negative
-  // timeout waits without limit.
+  // Waits until a socket is ready or the timeout has passed. It then accepts connections, reads
+  // requests and sends responses as far as that is possible without blocking. A negative timeout
+  // waits without limit.
   void serve_once(int timeout_ms = -1);
 
  private:

@@ -1,9 +1,11 @@
-// Says in plain words what has limited a run, on the evidence of its record (record.h).
+// Says in plain words what has limited the speed of a training run. The evidence is the run's
+// *record* (record.h): measurements over time of how the workers spent their time and how much the
+// nodes sent.
 //
 // Each possible cause is examined separately, and counts only if its effect is large enough to
 // matter. The findings are then ordered by the share of the workers' time that they cost, with a
-// preference for those that name a node, a link or a row. The first one is the opening sentence of
-// the run's report, and is also printed when the run ends.
+// preference for those that name a node, a network link or a row of parameters. The first one is
+// the opening sentence of the run's HTML report, and is also printed when the run ends.
 //
 //   const record::Diagnosis diagnosis = record::diagnose(record::read_record("runs/train/3"));
 //   const record::Finding& first = diagnosis.findings[0];
@@ -21,16 +23,16 @@
 namespace hemiola::record {
 
 enum class Bottleneck : uint8_t {
-  none,         // the workers have mostly computed, or the run was too short to tell
-  slow_node,    // it takes much longer for the same work than the others
-  stalls,       // one node, or several, have repeatedly stopped for a while
-  slow_link,    // too little bandwidth, or too much latency
-  hot_row,      // workers were blocked mostly for one row of a parameter table
-  small_steps,  // a step has too little work for what its synchronisation costs
-  uneven_work,  // workers wait for each other, although none is slower
-  evaluation,   // this and the next two have simply taken much of the time
-  saving,
-  node_changes,
+  none,          // the workers have mostly computed, or the run was too short to tell
+  slow_node,     // one node takes much longer for the same work than the others
+  stalls,        // one node, or several, have repeatedly stopped for a while
+  slow_link,     // too little bandwidth, or too much latency
+  hot_row,       // workers were mostly waiting for one row of a distributed parameter matrix
+  small_steps,   // a step has too little work for what its synchronisation costs
+  uneven_work,   // workers wait for each other, although none is slower
+  evaluation,    // evaluating the model has taken much of the time
+  saving,        // so has writing checkpoints or the model
+  node_changes,  // so has adapting to nodes that failed, left or joined
 };
 inline constexpr std::array<std::string_view, 10> kBottleneckNames = {
     "none",        "slow_node",   "stalls",     "slow_link", "hot_row",
@@ -39,8 +41,9 @@ inline constexpr std::array<std::string_view, 10> kBottleneckNames = {
 struct Finding {
   Bottleneck cause = Bottleneck::none;
   std::optional<uint32_t> node = {};  // if a single one is to blame
-  double cost = 0;                    // an estimate, as a share of all workers' time
-  // For people; each is one or more complete sentences, except that `sentence` is exactly one.
+  double cost = 0;                    // the estimated time lost, as a share of all workers' time
+  // Texts for the user. `sentence` states the finding in exactly one sentence. Each item of
+  // `evidence`, and `advice`, has one or more complete sentences.
   std::string sentence = {};
   std::vector<std::string> evidence = {};
   std::string advice = {};  // what to try; may be empty

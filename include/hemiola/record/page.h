@@ -1,8 +1,10 @@
-// The report of a run as one HTML page, which needs no other file and no network.
+// The report of a training run as one HTML page, which needs no other file and no network. It is
+// made from the run's *record*, the measurements over time of how the workers spent their time and
+// what the nodes sent (record.h).
 //
-// The page contains its style, its scripts and a digest of the record as JSON, and draws itself in
-// the browser. A record may come from a stranger, so its strings only ever become text, and the
-// page's content security policy forbids every request.
+// The page contains its style, its scripts and a condensed form of the record as JSON, and the
+// scripts render it in the browser. A record may be untrusted, so its strings are always shown as
+// text and never interpreted as HTML, and the page's content security policy forbids every request.
 //
 //   const std::string folder = "runs/train/3";
 //   const std::string html = record::report_page({{folder, record::read_record(folder)}});
@@ -19,25 +21,26 @@
 namespace hemiola::record {
 
 inline constexpr std::string_view kReportFile = "report.html";
-// Every page begins with this, which tells it from a user's own file of the same name.
+// Every page begins with this, which distinguishes it from a user's own file of the same name.
 inline constexpr std::string_view kPageOpening =
     "<!doctype html>\n<!-- A report made by Hemiola. -->\n";
 
 struct ReportedRun {
   std::string name;  // such as its folder
   RunRecord record;
-  bool is_alive = false;  // a process is still working on it
+  bool is_alive = false;  // a process of the run is still running
 };
 
-// One of kStateNames, or "killed" if the record says `running` although no process is left.
+// Returns "running", "finished", "stopped" or "failed" (kStateNames), or "killed" if the record
+// says `running` although no process is left.
 std::string_view state_of(const ReportedRun& run);
 
-// With one run this is its report, and with several a comparison.
+// Returns the HTML of the page: the report of a single run, or a comparison of several.
 std::string report_page(const std::vector<ReportedRun>& runs);
 
-// The same page for a web server. It updates itself from the address kLiveDataFile beside its own,
-// where the server must answer with live_data(), until no run is alive. While `runs` is empty, the
-// page says that it waits for the run to begin.
+// live_page() is the same page for a web server. Until no run is alive, it keeps updating itself
+// from the relative URL kLiveDataFile, at which the server must answer with live_data(). While
+// `runs` is empty, the page says that it waits for the run to begin.
 inline constexpr std::string_view kLiveDataFile = "data.json";
 std::string live_page(const std::vector<ReportedRun>& runs);
 std::string live_data(const std::vector<ReportedRun>& runs);

@@ -1,10 +1,12 @@
-// The record of a run: how every worker has spent its time, and what went over every link.
+// The *record* of a training run holds measurements over time: how every worker has spent its time,
+// and what was sent over every network link between nodes.
 //
-// The totals in summary.json cannot say who waited for whom, or when. So each process of a job
-// divides the run into intervals of equal length, and notes for each interval what its workers
-// (training threads) did. When there would be more than kMaxIntervals, neighbouring intervals are
-// joined, so the size of a record does not depend on the length of the run. The leader, the process
-// that coordinates the job, collects these parts and keeps them in the run's folder as record.json.
+// The totals in summary.json, the file with the results of a run, cannot say who waited for whom,
+// or when. So each process of a job divides the run into intervals of equal length, and notes for
+// each interval what its workers (training threads) did. When there would be more than
+// kMaxIntervals, neighbouring intervals are joined, so the size of a record does not depend on the
+// length of the run. The leader, the process that coordinates the job, collects these parts and
+// keeps them in the run's output folder as record.json.
 //
 //   const record::RunRecord run = record::read_record("runs/train/3");
 //   for (const record::ProcessRecord& process : run.processes) {
@@ -34,8 +36,8 @@ inline constexpr std::string_view kRecordOpening = "{\"hemiola_record\":";
 
 // The limits that bound the size of a record.
 inline constexpr size_t kMaxIntervals = 256;
-inline constexpr size_t kMaxProcessesPerNode = 8;  // older ones are combined
-inline constexpr size_t kMaxMetrics = 64;          // names, in each process
+inline constexpr size_t kMaxProcessesPerNode = 8;  // a node's older processes are combined
+inline constexpr size_t kMaxMetrics = 64;          // different metric names in each process
 inline constexpr size_t kMaxIncidents = 512;       // in each process; the latest are kept
 
 // At any time a worker does exactly one of these.
@@ -55,7 +57,7 @@ inline constexpr std::array<std::string_view, 7> kActivityNames = {
 struct WorkerUsage {
   std::array<double, kActivityNames.size()> seconds{};  // by Activity
   double examples = 0;
-  double steps = 0;  // a micro-batch counts as one
+  double steps = 0;  // a micro-batch (a worker's part of a batch) counts as one step
   // The time spent `waiting`, by the node that was waited for. An Interval keeps only the
   // largest parts; the complete sums are in ProcessRecord::peers.
   std::map<uint32_t, double> waited_for;
@@ -72,9 +74,10 @@ struct ProcessUsage {
   double bytes_sent = 0;
   double messages_sent = 0;
   double cpu_seconds = 0;  // of all threads; 0 on a simulated cluster
-  // Reads of the rows of parameter tables, by where the row was found.
+  // Reads of the rows of parameter tables (matrices on the parameter server), by where the row was
+  // found.
   double rows_local = 0;    // this node stores it
-  double rows_cached = 0;   // a copy was fresh enough
+  double rows_cached = 0;   // a cached copy was fresh enough
   double rows_fetched = 0;  // the worker had to wait for it
   // staleness_sum / staleness_count is the mean age of the parameters that were used, in steps.
   double staleness_sum = 0;
@@ -101,7 +104,8 @@ struct Interval {
   void add(const Interval& other);
 };
 
-// What a process has noted about one node. Its own node occurs if its workers wait for each other.
+// What a process has noted about one node of the job. It has such an entry for its own node too if
+// its workers wait for each other.
 struct Peer {
   double waited_seconds = 0;  // for that node, summed over this process's workers
   double bytes_received = 0;
@@ -115,31 +119,32 @@ struct Peer {
   void add(const Peer& other);
 };
 
-// How long the computing took in the steps of a process, without the time in Hemiola. The totals
-// exclude stalls, and the samples include them.
+// How long the computing took in the steps of a process, without the time spent in calls to
+// Hemiola. `seconds` excludes stalls (Activity::stalled), whereas `samples` includes them.
 struct StepTimes {
   double examples = 0;
   double seconds = 0;
   // The seconds per example of up to 64 steps that are spread evenly over the run.
   std::vector<double> samples;
-  // Only for loops over micro-batches, as in PyTorch: the number of whole steps, and the computing
-  // between the last micro-batch of one and the first of the next, which is mostly the optimizer.
+  // Only for loops over micro-batches, as in PyTorch: the number of whole batches, each of which
+  // ends with an optimizer step, and the computing time between the last micro-batch of one batch
+  // and the first of the next, which is mostly the optimizer.
   double optimizer_steps = 0;
   double optimizer_seconds = 0;
-  double micro_batches_per_step = 0;  // on all nodes together; the maximum of any step
+  double micro_batches_per_step = 0;  // on all nodes together; the maximum of any batch
   double blocks = 0;                  // how many blocks (parts of the data) were trained on
   double stalls = 0;                  // the number of steps that have stalled
-  double longest_stall = 0;
+  double longest_stall = 0;           // in seconds
 
-  // Adds the totals. It takes the samples of `other` only if it has none.
+  // Adds the totals. The samples of `other` are taken only if this object has none.
   void add(const StepTimes& other);
 };
 
 // A row of a parameter table for which workers were often blocked.
 struct HotRow {
   std::string table;
-  uint64_t key = 0;
-  double seconds = 0;  // an estimate that tends to be too low
+  uint64_t key = 0;    // identifies the row in its table
+  double seconds = 0;  // spent blocked; an estimate that tends to be too low
 };
 
 // Something that happened to the job at one moment.
@@ -148,7 +153,7 @@ struct Incident {
   Kind kind{};
   double time = 0;
   uint32_t node = 0;         // that failed, left or joined
-  double pause_seconds = 0;  // of the training, for that change of the set of nodes
+  double pause_seconds = 0;  // how long that change of the set of nodes paused training
 };
 inline constexpr std::array<std::string_view, 4> kIncidentNames = {"failed", "left", "joined",
                                                                    "checkpoint"};
@@ -178,8 +183,8 @@ struct ProcessRecord {
   double transfer_bytes = 0;
   StepTimes step_times;
   std::vector<HotRow> hot_rows;
-  double fetch_seconds = 0;         // blocked for any rows
-  std::vector<Incident> incidents;  // that it has seen as the leader
+  double fetch_seconds = 0;         // time blocked while fetching rows, hot or not
+  std::vector<Incident> incidents;  // those that it has seen while it was the leader
 
   // The sums over all intervals, and over all workers.
   WorkerUsage total() const;
@@ -196,36 +201,37 @@ double interval_seconds_at(double time);
 struct TableFacts {
   std::string name;
   uint64_t rows = 0;  // 0 for a sparse table, which creates rows as they are used
-  uint32_t dim = 0;
+  uint32_t dim = 0;   // the length of a row
 };
 
 // What is known about the run as a whole.
 struct RunFacts {
   enum class State : uint8_t { running, finished, stopped, failed };
 
-  std::string id;  // random; a resumed run keeps it
-  std::string job;
+  std::string id;      // random; a resumed run keeps it
+  std::string job;     // the job's name; each execution of a job is a run
   std::string model;   // the kind of a built-in model; empty for a user's program
-  std::string scheme;  // how the workers synchronised, such as "ssp(3)"
+  std::string scheme;  // how the workers synchronised, such as "ssp(3)" (staleness bound 3)
   bool simulated = false;
   double started_at = 0;    // time 0 in seconds since 1970; 0 in simulations
   uint32_t generation = 0;  // the version of the set of nodes, which grows with each change
   uint32_t nodes = 1;       // at the start
-  // A run that was killed stays `running`; is_alive() in storage/run_folder.h tells the two apart.
+  // A run that was killed stays `running`; is_alive() in storage/run_folder.h tells it from one
+  // that is really running.
   State state = State::running;
   std::string failure;  // why it has failed
   uint32_t epochs = 0;  // complete ones
-  // These are known when the run has ended. The first counts rows of tables that have lost updates.
-  // The second counts replicas (workers' own copies of the model) whose node failed before their
-  // latest steps were averaged.
+  // These are known when the run has ended. `rows_lost` counts the rows of tables that have lost
+  // updates in a failure. `replicas_lost` counts replicas (workers' own copies of the model) whose
+  // node failed before their latest steps were averaged.
   uint64_t rows_lost = 0;
   uint32_t replicas_lost = 0;
   // "loss" if there is one, and then the others as they were logged.
   std::vector<Metric> final_metrics;
 
-  // `micro_batches` is true if the program owns the model and trains it through ExactSteps
-  // (exact_steps.h), as PyTorch jobs do. `dense_values` counts the floats that are summed or
-  // averaged as a whole.
+  // `micro_batches` is true if the program owns the model and trains it in micro-batches through
+  // ExactSteps (exact_steps.h), as PyTorch jobs do. `dense_values` is the number of parameters that
+  // every worker holds in full, and which are synchronised by summing gradients or averaging.
   bool micro_batches = false;
   uint64_t dense_values = 0;
   std::vector<TableFacts> tables;  // on the parameter server
@@ -249,8 +255,8 @@ struct RunRecord {
 
 // The content of record.json, in which all processes have intervals of the same length.
 Json to_json(RunRecord record);
-// Both throw Error, which names `place` or the file, if there is no valid record. They are safe for
-// untrusted input.
+// Both throw Error if there is no valid record. The message names the file, or `place`, which says
+// where `text` came from. They are safe for untrusted input.
 RunRecord parse_record(std::string_view text, const std::string& place);
 RunRecord read_record(const std::string& run_folder);
 bool has_record(const std::string& run_folder);

@@ -1,4 +1,5 @@
-// Lists, verifies and removes the checkpoints of a run. Each checkpoint is a numbered sub-folder
+// Lists, verifies and removes the checkpoints of a run, which is one execution of a training job
+// and has a folder of its own for its output. Each checkpoint is a numbered sub-folder
 // (ckpt-000007) with a manifest, a JSON file that describes it and lists its files (manifest.h). A
 // crash or a bad disk can leave any of them incomplete or damaged, so readers verify them and fall
 // back to an older one:
@@ -25,11 +26,13 @@ struct CheckpointPlace {
 };
 
 std::string checkpoint_name(uint32_t sequence);  // "ckpt-000007"
-std::string part_file(uint32_t node);            // "node-1.json", a node's partial manifest
+// "node-1.json", the file in which one node lists what it has written to a checkpoint. The manifest
+// is assembled from these files.
+std::string part_file(uint32_t node);
 
-// Returns the path of the sub-folder `checkpoints` of a run's folder. With the setting
-// checkpoint.dir, this is a symbolic link to a folder whose name ends with the run's random id (see
-// run_folder.h). Throws Error for a link to any other place.
+// Returns the path of the sub-folder `checkpoints` of a run's folder. If the setting checkpoint.dir
+// puts the checkpoints elsewhere, this is a symbolic link to a folder whose name ends with the
+// run's random id (see run_folder.h). Throws Error for a link to any other place.
 std::string checkpoints_of_run(const std::string& run);
 
 // Lists the checkpoints, oldest first. Damaged ones are included, and symbolic links are not.
@@ -39,7 +42,7 @@ uint32_t next_sequence(const std::string& folder);
 
 // Throws an Error that names the file if the manifest is missing or invalid.
 Manifest read_manifest(const std::string& folder);
-// Throws Error, which names the file, if it is missing or has changed since it was written.
+// Throws Error, which names the file, if it is missing or lacks the size and checksum in `file`.
 void verify_file(const std::string& path, const StoredFile& file);
 // Verifies every file that the manifest lists, which reads all of them.
 void verify(const std::string& folder, const Manifest& manifest);
@@ -62,17 +65,18 @@ std::optional<GoodCheckpoint> newest_good(
     std::vector<CheckpointPlace> places,
     const std::function<void(const std::string& why)>& refused);
 
-// Creates the folder and its parents, so that they survive a crash. Throws Error.
+// Creates the folder and its parents, and syncs them so that they survive a crash. `store` is the
+// interface to the file system. Throws Error.
 void make_folders(const std::string& folder, const FileStore& store);
 
 struct NumberRange {
   uint32_t from = 0, upto = 0;  // [from, upto)
   bool has(uint32_t number) const { return from <= number && number < upto; }
 };
-// Removes the checkpoints before `newest`, except for the latest `keep - 1` that have a manifest
-// and whose numbers are not in `useless`, the range of those known to be damaged. The manifest is
-// deleted first, so an interrupted removal leaves a folder that is recognisably incomplete. Errors
-// are ignored. REQUIRES: no checkpoint is being written.
+// Removes the checkpoints with numbers below `newest`, except for the latest `keep - 1` that have a
+// manifest and whose numbers are not in `useless`, the range of those known to be damaged. The
+// manifest is deleted first, so an interrupted removal leaves a folder that is recognisably
+// incomplete. Errors are ignored. REQUIRES: no checkpoint is being written.
 void remove_old(const std::string& folder, uint32_t newest, uint32_t keep, const FileStore& store,
                 NumberRange useless = {});
 void remove_checkpoint(const std::string& checkpoint, const FileStore& store);

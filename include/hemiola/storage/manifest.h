@@ -3,14 +3,21 @@
 // and checksum, and it is written last, so a folder without one is incomplete. A checkpoint's
 // manifest also records how far the run had progressed.
 //
+// A model consists of *tables*, which are matrices of parameters whose rows are addressed by keys.
+// In the names of the files, TABLE is a table's name and N the number of the node that wrote the
+// file:
+//
 //   manifest.json            this structure, as JSON
 //   TABLE.N.safetensors      a shard: keys (row numbers), values (rows x columns) and optimiser
 //                            state (rows x state columns, if any); each row is in one shard.
-//                            The keys of a sparse table are 64-bit ids, grouped by partition.
-//   names.TABLE.txt          one line per row, if the rows have names known.txt
-//   training examples that predictions should exclude, if any workers.N.safetensors    replaces the
-//   shards in checkpoints of schemes that average replicas (a name of its choice)   in a
-//   checkpoint: state that the user's code keeps outside the tables
+//                            In a *sparse* table any 64-bit id can be a key, and the rows are
+//                            grouped by a hash of the key.
+//   names.TABLE.txt          one line per row, if the rows have names, such as words
+//   known.txt                training examples that predictions should exclude, if any
+//   workers.N.safetensors    replaces the shards in the checkpoints of a job whose workers train
+//                            their own copies of the model and average them
+//   (any other name)         in a checkpoint: state that the user's training program keeps outside
+//                            the tables, under a name that the program chooses
 //
 // docs/guides/using-a-model.md describes the format for those who read it without Hemiola.
 #pragma once
@@ -58,7 +65,8 @@ struct StoredTable {
   // The optimizer that the state belongs to, such as "adagrad". It is empty for a table without an
   // optimizer, to whose rows updates are simply added.
   std::string optimizer = {};
-  // In an `exact` table, each row records which updates it contains. These *stamps* take the last
+  // In an `exact` table, each row records which updates it contains, so that work which is repeated
+  // after a failure does not count twice. These records, the *stamps*, take the last
   // `stamp_columns` of the state columns.
   bool exact = false;
   uint32_t stamp_columns = 0;
@@ -71,7 +79,8 @@ struct StoredTable {
 
 class ProgressLog;
 
-// Holds the engine's record of finished work by value, without exposing its definition.
+// Holds a ProgressLog, which is the record of the work that a run has finished, by value but
+// without exposing its definition.
 class StoredProgress {
  public:
   StoredProgress();
@@ -97,8 +106,8 @@ struct Manifest {
   // without the snapshots from which a user's training loop restarts.
   uint32_t version = kVersion;
 
-  std::string job;
-  std::string model;                            // the value of the setting model.kind
+  std::string job;                              // the job's name
+  std::string model;                            // the type of model (the setting model.kind)
   std::map<std::string, std::string> settings;  // of the job, as `key=value` would set them
   std::map<std::string, double> facts;  // numbers needed to use the model, such as the mean rating
   std::vector<StoredTable> tables;      // in order of TableId
@@ -112,30 +121,31 @@ struct Manifest {
   uint32_t nodes = 1;
   uint32_t workers = 1;          // on each node
   uint32_t planned_workers = 1;  // the work was divided up for this many workers
-  uint64_t examples = 0;         // in a pass over the training data
+  uint64_t examples = 0;         // the number of examples in an epoch
   uint64_t data = 0;             // a hash of the training data
   // Whether the files hold the workers' own copies of the model (replicas) instead of shards.
   bool averages = false;
   std::vector<StoredFile> replicas;  // by node
   StoredProgress progress_log;       // which work is done
   std::vector<EpochRecord> epochs;   // statistics of the finished epochs
-  StoredFile program_file;           // the program's own state; has an empty name if there is none
+  StoredFile program_file;           // the user program's state; has an empty name if there is none
   std::string program_note;          // opaque bytes that the program stored with that file
 
   std::vector<StoredFile> files() const;  // all but manifest.json
   uint64_t bytes() const;                 // of these files
-  // Whether the checkpoint was trained on different data from those with this digest and number of
-  // examples. Version 2 used a different hash function, so there only the number can be compared.
+  // Whether the checkpoint was trained on different data from those with this hash (`digest`) and
+  // number of examples. Version 2 used a different hash function, so there only the number can be
+  // compared.
   bool has_other_data(uint64_t digest, uint64_t example_count) const {
     return version >= 3 ? data != digest : examples != example_count;
   }
-  // How many blocks (units of work) of the unfinished epoch were done when the checkpoint was
-  // taken.
+  // The number of blocks (parts of the training data) that were already *done* in the unfinished
+  // epoch when the checkpoint was taken.
   size_t unfinished_blocks() const;
   uint32_t epoch() const { return static_cast<uint32_t>(epochs.size()); }
 };
 
-// Describes the job's tables, leaving `shards` and `names` empty.
+// Describes the tables that `data` lists, leaving `shards` and `names` empty.
 std::vector<StoredTable> stored_tables(const JobData& data);
 
 // The text ends with a checksum of itself.

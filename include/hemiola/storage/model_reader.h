@@ -8,8 +8,9 @@
 //   const Matrix factors = model.values(table);
 //   const Dictionary names = model.names(table);
 //
-// A sparse table has ids instead of row numbers, and any table may be larger than the memory.
-// each_row() reads those:
+// The rows of a table are numbered from 0, unless the table is *sparse*: it then has rows only for
+// some arbitrary 64-bit ids. each_row() reads sparse tables, and tables that are larger than the
+// memory:
 //
 //   model.each_row(model.table("items"), [&](uint64_t id, std::span<const float> values) { ... });
 #pragma once
@@ -39,24 +40,28 @@ struct Matrix {
 // All methods throw Error, naming the file, if a file is missing, damaged or inconsistent.
 class ModelReader {
  public:
-  // `folder` is the folder of a run, or the model's folder inside it.
+  // `folder` is the directory into which a training run has written all its output, or the
+  // subdirectory of it that holds the model.
   explicit ModelReader(const std::string& folder);
 
   const std::string& folder() const { return folder_; }  // the model's folder
   const Manifest& manifest() const { return manifest_; }
-  // The run's folder, which may contain other files such as the summary.
+  // The directory of the whole run, which may contain other files, such as summary.json with the
+  // run's results.
   const std::string& run_folder() const { return run_folder_; }
 
   // Throws Error, listing the existing tables, if there is no table with this name.
   const StoredTable& table(std::string_view name) const;
 
-  // Returns the rows in key order, without the optimiser's state. Throws Error for a sparse table.
+  // Returns the rows in the order of their numbers, without the optimiser's state. Throws Error for
+  // a sparse table.
   Matrix values(const StoredTable& table) const;
   // Visits each stored row once, in no particular order and in bounded memory. `values` lacks the
   // optimiser's state, and is valid only during the call.
   using RowVisitor = std::function<void(uint64_t id, std::span<const float> values)>;
   void each_row(const StoredTable& table, const RowVisitor& visit) const;
-  // Maps row names to row numbers. The result is empty if the rows have no names.
+  // Maps the names of the rows, such as words or the users' ids in the training data, to row
+  // numbers. The result is empty if the rows have no names.
   Dictionary names(const StoredTable& table) const;
   // The content of known.txt, which holds what predictions need to know of the training data, such
   // as the items that each user has already rated. Empty if the model has no such file.

@@ -1,4 +1,5 @@
-// Reads and writes names.TABLE.txt, which has one line with the name of each row of a table. It
+// Reads and writes names.TABLE.txt, where TABLE is the name of a table (a matrix of parameters).
+// The file has one line with the name of each row, such as the word whose vector the row is. It
 // lets a reader of a model or checkpoint find rows by name (see row_names.h).
 #pragma once
 
@@ -17,14 +18,15 @@ namespace hemiola {
 // them needs no further disk space.
 using Drafts = std::vector<std::unique_ptr<Publisher>>;
 
-// Writes the file and returns its name, size and checksum. It has "#17" for an unnamed row 17. If
-// the table has no names, nothing is written and the result is empty. If `drafts` is given, the
-// file is added to that list instead of being committed. Throws Error if the disk fails.
+// Writes the file into `folder` through `store`, an interface to the file system, and returns the
+// file's name, size and checksum. If row 17 has no name, its line is "#17". If the table has no
+// names, nothing is written and the result is empty. If `drafts` is given, the file is added to
+// that list instead of being committed. Throws Error if the disk fails.
 StoredFile write_names(const std::string& folder, const JobTable& table,
                        const FileStore& store = disk(), Drafts* drafts = nullptr);
 
 // Returns what write_names() would return, without writing. Comparing this with the entry in a
-// checkpoint's manifest (manifest.h) shows whether the names have changed.
+// checkpoint's manifest (the list of its files, manifest.h) shows whether the names have changed.
 StoredFile names_file_of(const JobTable& table);
 
 // Returns a dictionary that maps each name to its row. Throws Error if the file is damaged or a

@@ -15,8 +15,8 @@
 namespace hemiola {
 
 // Returns the name of a row, which stays valid until the next call. The function is empty if the
-// table's rows are only numbered. A row may have an empty name, such as the row for the inverse of
-// a relation in a knowledge graph.
+// table's rows are only numbered. A single row may have an empty name. For example, a knowledge
+// graph model may have a second, unnamed row for the inverse of each relation.
 using RowNames = std::function<std::string_view(uint32_t row)>;
 
 // A contiguous range of rows that stand for the same kind of thing. For example, a table may hold
@@ -32,13 +32,14 @@ struct RowKind {
 
 // A table together with the meaning of its rows.
 struct JobTable {
-  TableSpec spec;
+  TableSpec spec;              // the table's name, shape and initial values
   std::vector<RowKind> kinds;  // empty if the rows do not depend on the data
   RowNames names;
   // In an exact table (TableShape::exact), every update counts once even if work is repeated after
-  // a failure. Each row then ends with `stamp_columns` floats that record which pushes it contains.
-  // Their number depends on the number of workers, and may be 0. In a table with limits on its
-  // growth, the one column that these need counts as a stamp.
+  // a failure. Each row then ends with `stamp_columns` floats, the *stamps*, that record which
+  // updates of each worker it contains. Their number depends on the number of workers, and may be
+  // 0. A table that creates rows only for recurring keys, or that removes unused rows, needs one
+  // float at the end of each row for that purpose. Its `stamp_columns` is therefore 1.
   bool exact = false;
   uint32_t stamp_columns = 0;
 };

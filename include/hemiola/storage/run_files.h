@@ -1,6 +1,7 @@
-// Each run of a training job writes its results to a folder. That folder may also contain the
-// user's own files, or may have come from someone else. These functions identify the files that
-// Hemiola has written, so that it never overwrites or deletes anything else.
+// A *job* describes what to train, and a *run* is one execution of it. Each run writes its results
+// to a folder. That folder may also contain the user's own files, or may have come from someone
+// else. These functions identify the files that Hemiola has written, so that it never overwrites or
+// deletes anything else.
 #pragma once
 
 #include <string>
@@ -10,27 +11,30 @@
 namespace hemiola {
 
 // Throws Error if a name that Hemiola uses in the folder is a symbolic link, a pipe or a device.
-// After this check, writing and deleting the run's files cannot reach other places. The user's own
-// files in the folder may be of any kind.
+// After this check, writing and deleting the run's files cannot affect files elsewhere. The one
+// exception is that the subfolder for checkpoints may be a link. The user's own files in the folder
+// may be of any kind.
 void check_run_folder(const std::string& folder);
 
-// Extracts the run's mark, a random id (run_folder.h), from the content of the file `lock`. Returns
+// Extracts the run's *mark*, a random id that tells runs apart (run_folder.h), from the content of
+// the file `lock`, which a run keeps locked in its folder. `path` is for the error message. Returns
 // an empty string if the file is empty, and throws Error if it was not written by a run.
 std::string mark_in(const std::string& lock_text, const std::string& path);
 
-// Saves the job as `job.toml` in the run's folder, for a run that was started from a data file
-// instead of a job file. Returns false, and changes nothing, if the folder has a `job.toml` that no
-// run has written.
+// Saves `text`, the job's settings, as `job.toml` in the run's folder. This is for a run that the
+// user has started by naming only a data file, and not a file of settings. Returns false, and
+// changes nothing, if the folder has a `job.toml` that no run has written.
 bool write_job_of_run(const std::string& folder, const std::string& text);
 // Removes `job.toml` if a run has written it.
 void remove_job_of_run(const std::string& folder);
 
-// Writes record.json or report.html, as `name` says. Throws Error if it cannot, or if the folder
-// has a file of that name that no run has written.
+// Writes record.json (the run's performance measurements over time) or report.html (the page that
+// presents them), as `name` says. Throws Error if it cannot, or if the folder has a file of that
+// name that no run has written.
 void write_file_of_run(const std::string& folder, std::string_view name, const std::string& text);
 // Removes report.html if a run has written it.
 void remove_report(const std::string& folder);
-// Removes those two files, as far as a run has written them.
+// Removes record.json and report.html, each only if a run has written it.
 void remove_record_and_report(const std::string& folder);
 
 // Whether a run has written into the folder, even one that was killed immediately.

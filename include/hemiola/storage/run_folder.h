@@ -1,14 +1,16 @@
-// Every run writes its results into a folder of its own. Several processes may start runs at the
-// same time, and the processes of one run may or may not share a file system, so RunFolder makes
-// sure that two runs never write into the same folder.
+// A *job* describes what to train, and a *run* is one execution of it. Every run writes its results
+// into a folder of its own. Several processes may start runs at the same time, and the processes of
+// one run may or may not share a file system, so RunFolder makes sure that two runs never write
+// into the same folder.
 //
 //   runs/NAME/7/        the seventh run of the job NAME: model/, checkpoints/, metrics.jsonl, ...
 //   runs/NAME/latest    a link to the newest
-//   runs/NAME/sim/3/    a simulation
+//   runs/NAME/sim/3/    the third run of the job on a simulated cluster
 //
 // Every process of a run holds a shared lock on the file `lock` in the folder for as long as it
-// lives. The file contains the run's mark, a random id of eight hexadecimal digits. The mark tells
-// runs apart where machines without a common file system have different runs under the same number.
+// lives. The file contains the run's mark, a random id of eight hexadecimal digits. Machines
+// without a common file system may have different runs under the same number, and the mark tells
+// these apart.
 #pragma once
 
 #include <cstdint>
@@ -23,18 +25,19 @@ namespace hemiola {
 // Error on failure.
 class RunFolder {
  public:
-  // Begins a run under the next free number in `runs`. Concurrent callers get different numbers.
+  // Begins a run under the next free number in the job's folder `runs`, such as runs/NAME.
+  // Concurrent callers get different numbers.
   static RunFolder next(const std::string& runs);
   // Begins a run in `folder`, which must not contain a run yet.
   static RunFolder begin(const std::string& folder);
   // Continues the run in `folder`, which no other process may be using.
   static RunFolder resume(const std::string& folder);
   // Joins the run with this mark, which another process has begun. If this machine has a different
-  // run in `folder`, the next free number is used instead; if the folder is not numbered, this is
-  // an error.
+  // run in `folder`, the next free number is used instead; if the folder's name is not a number,
+  // this is an error.
   static RunFolder join(const std::string& folder, const std::string& mark);
-  // Deletes a run that is not running, including checkpoints in other folders. Files that the run
-  // has not written are kept.
+  // Deletes a run that is not running, including its checkpoints if they are stored elsewhere.
+  // Files that the run has not written are kept.
   static void remove(const std::string& folder);
 
   // If the run has produced no results, its last process removes the folder.
@@ -60,23 +63,25 @@ class RunFolder {
   std::set<std::string> preexisting_;  // files that existed before the run and must be kept
 };
 
-// Whether the folder has results of a run: metrics, a summary, a model or a checkpoint.
+// Whether the folder has results of a run: metrics, the final report summary.json, a model or a
+// checkpoint.
 bool has_run(const std::string& folder);
 // Whether a process on any machine that sees the folder is working on the run.
 bool is_alive(const std::string& folder);
 
 // The size in bytes of a file, or of all files below a folder.
 uint64_t size_of(const std::string& path);
-// The size of all that remove() deletes. Throws Error where check_run_folder() of run_files.h does.
+// The size of all that remove() deletes. Throws Error if the run's files include special files,
+// through which deleting could reach other places (check_run_folder() in run_files.h).
 uint64_t size_of_run(const std::string& folder);
 
 // Lists the numbered runs in `folder`, newest first, followed by `folder` itself if it contains a
-// run (as when the user has named the folder with --out).
+// run (as when the user has named the folder with the command-line option --out).
 std::vector<std::string> runs_in(const std::string& folder);
 
-// Resolves NAME, NAME/7 or a path, as typed by a user, to the folder of a run. If there are several
-// runs, it returns the newest for which `fits` is true, or else the newest of all. A job name takes
-// precedence over a path.
+// Resolves a job's name (NAME), a name with the number of a run (NAME/7) or a path, as typed by a
+// user, to the folder of a run. If there are several runs, it returns the newest for which `fits`
+// is true, or else the newest of all. A job name takes precedence over a path.
 std::string resolve_run(const std::string& name,
                         const std::function<bool(const std::string&)>& fits);
 bool has_model(const std::string& folder);

@@ -14,7 +14,7 @@
 namespace hemiola {
 
 // Owns `bytes` zeroed bytes that are aligned to 64. Pass `sparse` if many pages will stay
-// untouched.
+// untouched, which turns off huge pages.
 class ArenaBytes {
  public:
   ArenaBytes() = default;

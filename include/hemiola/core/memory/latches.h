@@ -1,15 +1,17 @@
-// Short-lived spin locks (latches) for rows that several threads update.
+// Short-lived spin locks (latches) for the rows of a table (a matrix of model parameters) that
+// several threads update.
 //
 // A lock in every row would cost memory and cache misses. A table instead has 256 latches, and the
 // address of a row selects one of them (lock striping). If latches are not needed, because there is
-// one writer or the table is lock-free, a guard costs one predictable branch.
+// one writer or the table allows unsynchronised updates (as in Hogwild), a guard costs one
+// predictable branch.
 //
 //   LatchGuard guard(params.latches(table), row);
 //   row[0] += change;
 //
 // To avoid deadlocks, a thread holds at most one LatchGuard per table, takes guards in the order of
-// the tables, and neither blocks nor calls the engine while it holds one. To update two rows of a
-// table together, use the constructor that takes both.
+// the tables' ids, and neither blocks nor calls other functions of Hemiola while it holds one. To
+// update two rows of a table together, use the constructor that takes both.
 #pragma once
 
 #include <array>

@@ -12,10 +12,10 @@ namespace hemiola {
 inline constexpr const char* kOutOfMemory =
     "out of memory; free some, raise `ulimit -v` if it is set, or train a smaller model";
 
-// For a value of errno.
+// Returns the message for a value of errno.
 std::string errno_text(int error);
 
-// For an exception that ends a node of the job, or the whole process.
+// Returns the message for an exception that ends a node of the training job, or the whole process.
 std::string exception_text(const std::exception& error);
 
 }  // namespace hemiola

@@ -1,7 +1,7 @@
 // A JSON value with a strict parser and a compact writer, for the metadata of saved models and
-// checkpoints, and for the summaries and event logs of runs.
+// checkpoints, and for the result files and event logs of training runs.
 //
-// These files hold 64-bit digests and seeds, so unsigned integers up to 2^64 - 1 are kept exactly.
+// These files hold 64-bit hashes and seeds, so unsigned integers up to 2^64 - 1 are kept exactly.
 // The keys of an object keep their order, so the same value always gives the same text. The parser
 // is safe for untrusted input.
 //
@@ -48,7 +48,8 @@ class Json {
   const Object* object() const { return std::get_if<Object>(&value_); }
   // Returns null if this is not an object or does not have the key.
   const Json* find(std::string_view key) const;
-  // Returns false unless the value is an unsigned integer that was written as one.
+  // Stores the value in `out` and returns true if it is an unsigned integer that was written as
+  // one, such as 3 but not 3.0.
   bool whole(uint64_t& out) const;
 
   // Numbers are compared by value, so 3 equals 3.0.

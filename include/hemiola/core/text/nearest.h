@@ -13,7 +13,7 @@ namespace hemiola {
 size_t edit_distance(std::string_view a, std::string_view b);
 
 // The closest name in `known`, or nothing if none is close enough. A known name is also compared by
-// the part after its last dot, so that `epochs` finds `train.epochs`.
+// the part after its last dot, so that `epochs` finds the setting `train.epochs`.
 std::optional<std::string> nearest_name(std::string_view typed,
                                         std::span<const std::string_view> known);
 

@@ -1,8 +1,8 @@
 // Settings that an earlier version spelled differently, or that no longer exist.
 //
-// Old names occur in job files, on command lines, and in the manifests (descriptions) of saved
-// models and checkpoints. They are translated where they enter the program, all by the same table,
-// so the rest of the program knows only the current names.
+// Old names occur in job files (files of settings), on command lines, and in the manifests
+// (descriptions) of saved models and checkpoints. They are translated where they enter the program,
+// all by the same table, so the rest of the program knows only the current names.
 #pragma once
 
 #include <map>
@@ -32,8 +32,9 @@ std::string advice_for_removed(std::string_view key);
 // Translates the settings that were stored with a model or checkpoint, and drops removed ones.
 std::map<std::string, std::string> current_settings(const std::map<std::string, std::string>& old);
 
-// Translates a stored description of a synchronisation scheme, such as "local" or "ssp(3)
-// placement=lend".
+// Translates the old spellings in the text by which a checkpoint describes how its workers
+// synchronised. The text is a value of "sync.scheme", which related settings may follow. For
+// example, "ssp(3) placement=lend" becomes "ssp(3) placement=rotate".
 std::string current_scheme(std::string_view description);
 
 }  // namespace hemiola

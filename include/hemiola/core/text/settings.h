@@ -1,9 +1,10 @@
 // Declarations of settings: for each one its key, the variable that holds its value, the values it
 // accepts, and a description.
 //
-// A setting can be written in a job file or as key=value on the command line, is listed by `hemiola
-// options`, and needs a good error message when it is wrong. All of this follows from a single
-// declaration, which a component writes next to its struct of options:
+// A setting can be written in a job file (the TOML file that configures a training job) or as
+// key=value on the command line. It is listed by the command `hemiola options`, and needs a good
+// error message when it is wrong. All of this follows from a single declaration, which a component
+// writes next to its struct of options, here for matrix factorisation:
 //
 //   void declare(Settings& s, MfOptions& o) {
 //     s.add("model.dim", o.dim, "floats per user and per item").from(1, 4096);
@@ -36,7 +37,8 @@ using Words = std::vector<std::pair<std::string_view, E>>;
 
 class Setting {
  public:
-  // `flag` is a bool, `whole` an integer, and `table` a map from names to values, as in TOML.
+  // `flag` is a bool, `whole` an integer, `real` a floating-point number, `text` a string, and
+  // `table` a map from names to values, as in TOML.
   enum class Kind : uint8_t { flag, whole, real, text, table };
   // How many files the value names.
   enum class Path : uint8_t { none, one, several };
@@ -44,9 +46,11 @@ class Setting {
   // The following functions refine a declaration and can be chained.
   // The smallest and the largest value of a number.
   Setting& from(double low, double high = 4294967295.0) { return low_ = low, high_ = high, *this; }
+  // The unit of a number, such as "MB", which is shown to users.
   Setting& unit(std::string_view unit) { return unit_ = unit, *this; }
-  // The setting has an effect only under this condition, such as "train.optimizer=adagrad|sgd".
-  // Several conditions are separated by spaces, and all of them must hold.
+  // The setting has an effect only under this condition, such as "train.optimizer=adagrad|sgd",
+  // which says that the setting train.optimizer has one of these two values. Several conditions are
+  // separated by spaces, and all of them must hold.
   Setting& only(std::string_view when) { return only_ = when, *this; }
   // The setting accepts "auto", which is stored as 0 (or as an empty text). The component that
   // declared it then chooses a value.
@@ -66,7 +70,8 @@ class Setting {
   Kind kind() const { return kind_; }
   Path names() const { return path_; }  // whether the value names files
 
-  // The value as key=value would set it: "3", "true", "ssp(3)", "auto".
+  // The current value as it would be written after key=, such as "3", "true", "auto" or "ssp(3)".
+  // The last is a value with its own notation, here a method's name with an argument.
   std::string text() const;
   // Describes the valid values: "a whole number from 1 to 4096".
   std::string wanted() const;
@@ -80,7 +85,7 @@ class Setting {
   // The table entry that `key` names, such as "items" for "sync.tables.items". Returns "" for the
   // setting's own key, and nullopt for the key of another setting.
   std::optional<std::string> entry_of(std::string_view key) const;
-  // Formats a value for a job file, that is, with quotes if it is a text.
+  // Formats a value for a job file, that is, with quotes if it is a string.
   std::string written(const std::string& text) const;
   // The key and the text of the value. A table returns one pair for each entry.
   std::vector<std::pair<std::string, std::string>> values() const;
@@ -88,12 +93,13 @@ class Setting {
  private:
   friend class Settings;
   using Entries = std::map<std::string, std::string>;
-  struct Parsed {  // accessors for a value that has its own notation
+  struct Parsed {  // converts a value that has its own notation to and from text
     std::function<std::string()> text;
     std::function<void(const std::string&)> read;
     std::function<Entries()> entries;  // this and read_entry are set only for tables
     std::function<void(const std::string&, const std::string&)> read_entry;
   };
+  // The variable that holds the value.
   using Place = std::variant<bool*, int32_t*, uint32_t*, uint64_t*, float*, double*, std::string*,
                              std::vector<uint32_t>*, Duration*, Parsed>;
 
@@ -110,12 +116,13 @@ class Setting {
 // description that users see. The returned reference is valid until the next add().
 class Settings {
  public:
-  // A bool, a number, a text, a list of sizes ("256, 128"), or a Duration in seconds.
+  // Declares a bool, a number, a text, a list of whole numbers ("256, 128"), or a Duration in
+  // seconds.
   template <class T>
   Setting& add(std::string_view key, T& place, std::string_view effect) {
     return add(key, Setting::Place(&place), effect);
   }
-  // One of several words.
+  // Declares a setting whose value is one of several words.
   template <class E>
   Setting& add(std::string_view key, E& place, Words<E> words, std::string_view effect) {
     const auto text = [&place, words] {
@@ -133,8 +140,8 @@ class Settings {
     for (const auto& [word, value] : words) added.words_.emplace_back(word);
     return added;
   }
-  // A value with its own notation, such as ssp(3), which `parse` reads and T::name() writes. An
-  // empty optional is written as "auto".
+  // Declares a value with its own notation, such as ssp(3), which `parse` reads and T::name()
+  // writes. An empty optional is written as "auto".
   template <class T>
   Setting& add(std::string_view key, T& place, T (*parse)(std::string_view),
                std::string_view effect) {
@@ -155,7 +162,7 @@ class Settings {
                Setting::Parsed{[&place] { return place ? place->name() : "auto"; }, read, {}, {}},
                effect);
   }
-  // A table of such values by name: `{ items = "ssp(2)" }`.
+  // Declares a table of such values by name: `{ items = "ssp(2)" }`.
   template <class T>
   Setting& add(std::string_view key, std::map<std::string, T>& place, T (*parse)(std::string_view),
                std::string_view effect) {
@@ -170,8 +177,8 @@ class Settings {
     return add(key, Setting::Parsed{{}, {}, entries, read}, effect);
   }
 
-  // The setting that a key belongs to, or nullptr. For "sync.tables.items" that is the setting
-  // sync.tables and the entry "items".
+  // find() returns the setting that a key belongs to, or a null `setting`. For "sync.tables.items"
+  // that is the setting sync.tables and the entry "items".
   struct Found {
     Setting* setting = nullptr;
     std::string entry;
@@ -180,7 +187,8 @@ class Settings {
 
   // Describes the first condition of Setting::only() that does not hold: `train.optimizer = "sgd",
   // but that is "adagrad"`. Returns an empty text if all hold, so that the setting has an effect.
-  // In a condition, a word such as `outer` also matches outer(8).
+  // In a condition, a word also matches that word with arguments, so `outer` matches the value
+  // outer(8).
   std::string unmet(const Setting& setting);
 
   std::vector<Setting>& all() { return all_; }
@@ -191,7 +199,7 @@ class Settings {
   std::vector<Setting> all_;
 };
 
-// "3", "true", "ssp(3)".
+// Formats a value without quotes: 3, true, ssp(3).
 std::string text_of(const Written& value);
 // The same for an error message, where a text is marked as one: `the text "abc"`.
 std::string shown_as_written(const Written& value);
