@@ -54,8 +54,14 @@ RowLabels::Range RowLabels::kin(uint32_t row) const {
 
 uint32_t RowLabels::row_of(std::string_view label) const {
   if (has_names()) return names_.find(label);
-  const Range range = label.starts_with(kItem) ? Range{users_, rows_} : Range{0, users_};
   uint32_t number = 0;
+  if (first_index_) {
+    if (label == "bias") return rows_ - 1;
+    const bool is_feature = parse_all(label, number) && number >= *first_index_ &&
+                            uint64_t{number} - *first_index_ + 1 < rows_;
+    return is_feature ? number - *first_index_ : Dictionary::kNone;
+  }
+  const Range range = label.starts_with(kItem) ? Range{users_, rows_} : Range{0, users_};
   if (users_ == 0) {
     return parse_all(label, number) && number < rows_ ? number : Dictionary::kNone;
   }
@@ -78,6 +84,11 @@ uint32_t RowLabels::find(std::string_view label) const {
       }
     }
     throw Error("no row of table `" + table_ + "` is called " + quoted + near(label));
+  }
+  if (first_index_) {
+    throw Error(
+        fmt::format("{} is no row of table `{}`: its rows are the features `{}` to `{}` and `bias`",
+                    quoted, table_, *first_index_, *first_index_ + rows_ - 2));
   }
   if (users_ == 0) {
     throw Error(

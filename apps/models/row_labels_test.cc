@@ -62,6 +62,12 @@ TEST(ModelLabels, Features_are_called_as_in_the_file_and_the_last_row_is_the_bia
   EXPECT_EQ(features.labels->label(0), "1");
   EXPECT_EQ(features.labels->label(1), "2");
   EXPECT_EQ(features.labels->label(2), "bias");
+  for (uint32_t row = 0; row < 3; ++row) {
+    EXPECT_EQ(features.labels->find(features.labels->label(row)), row);
+  }
+  EXPECT_EQ(features.labels->row_of("0"), Dictionary::kNone);
+  EXPECT_EQ(features.said("3"),
+            "`3` is no row of table `weights`: its rows are the features `1` to `2` and `bias`");
 }
 
 TEST(ModelLabels, Users_and_items_are_told_apart) {
