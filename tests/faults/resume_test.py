@@ -231,7 +231,7 @@ def test_a_complete_run_is_trained_on_with_new_ratings_and_forgets_nobody(hemiol
         said = train(rated[half:] if nodes == "1" else rated[half:-50], "--resume",
                      "--nodes", nodes)
         assert ("; the run was complete, so its epochs begin again on these data\n" in said)
-        assert " users of before are in no rating" in said
+        assert " users of the earlier model occur in no rating" in said
         assert len(hemiola.summary("runs/shop")["epochs"]) == 30
         assert rmse_of(hemiola.summary("runs/shop")) < 0.3
         # Somebody who has rated nothing lately.

@@ -23,8 +23,8 @@ uint32_t keep_names(const Dictionary& before, std::string_view kind, Dictionary&
 
 std::string kept_text(uint32_t kept, const std::string& what, const std::string& example) {
   if (kept == 0) return "";
-  return "; " + human_count(kept) + " " + what + " of before " + (kept == 1 ? "is" : "are") +
-         " in no " + example;
+  return "; " + human_count(kept) + " " + what + " of the earlier model " +
+         (kept == 1 ? "occurs" : "occur") + " in no " + example;
 }
 
 }  // namespace hemiola

@@ -20,8 +20,7 @@ uint32_t keep_names(const Dictionary& before, std::string_view kind, Dictionary&
 
 // Returns a clause that tells the user how many names were kept, to be appended to the printed
 // description of the data. It is empty if `kept` is 0. The arguments 149, "users" and "rating" give
-// "; 149 users of before are in no rating", which means that 149 users of the earlier model occur
-// in none of the new ratings.
+// "; 149 users of the earlier model occur in no rating".
 std::string kept_text(uint32_t kept, const std::string& what, const std::string& example);
 
 }  // namespace hemiola

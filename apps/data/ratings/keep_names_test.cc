@@ -21,7 +21,7 @@ TEST(KeepNames, Names_that_are_missing_get_the_last_numbers) {
   EXPECT_EQ(keep_names(before, "user ", names, digest), 0u);
   EXPECT_EQ(digest, then);
   EXPECT_EQ(kept_text(0, "users", "rating"), "");
-  EXPECT_EQ(kept_text(2, "users", "rating"), "; 2 users of before are in no rating");
+  EXPECT_EQ(kept_text(2, "users", "rating"), "; 2 users of the earlier model occur in no rating");
 }
 
 }  // namespace
