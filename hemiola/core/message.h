@@ -37,9 +37,8 @@ constexpr bool keeps_timers(StateMachineId id) {
 }
 
 enum class Kind : uint16_t {
-  // Reserved for the network layer, which opens and closes links. No state machine sees these.
-  hello = 0x0001,
-  refuse = 0x0002,
+  // Handled by the network layer, which opens and closes links. No state machine sees it.
+  goodbye = 0x0003,  // the sender is about to close the link, and gives its reason
 
   // Between the nodes and the leader, which coordinates the job (cluster/messages.h). A block is a
   // part of the training data that is assigned to one worker.

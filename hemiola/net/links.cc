@@ -12,8 +12,7 @@
 namespace hemiola::net {
 namespace {
 
-// A node that leaves sends this before it closes. See bury() for kGrace.
-constexpr Kind kGoodbye{0x0003};
+// How long a node waits for the end of the job after a peer has said goodbye.
 constexpr Duration kGrace = milliseconds(1000);
 // A flood of connections must leave the event loop time for its other sockets.
 constexpr int kAcceptsAtOnce = 32;
@@ -51,7 +50,7 @@ struct Links::Connection {
   // Set if the handshake failed in a way that retrying cannot fix.
   std::optional<ErrorCode> refused;
   std::string why;      // why it failed
-  std::string goodbye;  // the reason in the peer's kGoodbye
+  std::string goodbye;  // the reason in the peer's Kind::goodbye
   Block incoming;
   size_t received_bytes = 0;   // bytes of incoming
   std::unique_ptr<Link> link;  // once authenticated
@@ -444,7 +443,7 @@ void Links::arrived(Connection& connection, Envelope&& envelope) {
   stats_.bytes_received += kFrameHeaderBytes + envelope.body.size();
   ++stats_.messages_received;
   if (machine_of(envelope.kind) != StateMachineId::link) return sink_.message(std::move(envelope));
-  if (envelope.kind != kGoodbye) return;
+  if (envelope.kind != Kind::goodbye) return;
   const size_t size = std::min(envelope.body.size(), kReasonBytes);
   connection.goodbye.assign(reinterpret_cast<const char*>(envelope.body.data()), size);
 }
@@ -571,7 +570,7 @@ void Links::leave(const std::string& reason) {
   for (auto& [token, connection] : connections_) {
     const NodeId node = connection->handshake.peer();
     if (connection->link && peers_[node.value].up) {
-      connection->link->add(kGoodbye, Generation{0},
+      connection->link->add(Kind::goodbye, Generation{0},
                             Bytes::copy_of(reason.substr(0, kReasonBytes)));
       flush(*connection);
     } else {
