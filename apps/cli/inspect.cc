@@ -38,8 +38,8 @@ std::string manifest_in(const std::string& folder) {
 
 void write_run(const Manifest& m, std::ostream& out) {
   out << "  epoch " << m.epoch();
-  if (m.unfinished_blocks() > 0) {
-    out << " and " << count_text(m.unfinished_blocks(), "block") << " of the next";
+  if (m.blocks_done_in_epoch() > 0) {
+    out << " and " << count_text(m.blocks_done_in_epoch(), "block") << " of the next";
   }
   if (!m.epochs.empty()) {
     out << ", loss " << short_text(m.epochs.back().loss);

@@ -100,8 +100,9 @@ class GuessedJobFile {
   void print_next_steps(const FileJob& file) const {
     std::string text;
     if (!path_.empty()) text += fmt::format("job:     {}  repeats this run\n", path_);
-    if (job_.train.save && !file.question.empty() && !folder_.empty()) {
-      text += fmt::format("next:    hemiola predict {} {}\n", folder_, file.question);
+    if (job_.train.save && !file.example_predict_options.empty() && !folder_.empty()) {
+      text +=
+          fmt::format("next:    hemiola predict {} {}\n", folder_, file.example_predict_options);
     }
     print(config_, text);
   }

@@ -268,7 +268,7 @@ FileJob job_for_file(std::string path, std::vector<std::string> overrides) {
   std::vector<std::string> left_out;
   (void)listed_files(path, &left_out);
   if (!left_out.empty()) job.said += "leaves out " + list_of(left_out) + "\n";
-  job.question = example_query(recipe, format);
+  job.example_predict_options = example_query(recipe, format);
   // Absolute paths, so that the job file that is written finds the data.
   const std::string here = fs::current_path().string();
   const auto add = [&](std::string_view key, Written value) {

@@ -20,7 +20,7 @@ struct FileJob {
   JobText text;      // the settings, as keys and values
   std::string said;  // what was detected: "a.csv holds ratings: user_id, isbn, stars\n"
   // Example options with which `hemiola predict` can query the trained model: "--user 196".
-  std::string question;
+  std::string example_predict_options;
 };
 
 // `path` is a comma-separated list of files, folders or shell patterns. `overrides` are the

@@ -34,7 +34,7 @@ class FileJobTest : public testing::Test {
 TEST_F(FileJobTest, What_a_file_holds_chooses_model_and_settings) {
   const FileJob ratings = job_for(ratings_);
   EXPECT_EQ(ratings.said, path_ + " holds ratings: user_id, isbn, stars\n");
-  EXPECT_EQ(ratings.question, "--user 'ann lee'");
+  EXPECT_EQ(ratings.example_predict_options, "--user 'ann lee'");
   const Job job = make_job(ratings.text);
   EXPECT_EQ(job.engine.name(), "a b");
   EXPECT_EQ(job.model_name, "mf");
@@ -43,12 +43,12 @@ TEST_F(FileJobTest, What_a_file_holds_chooses_model_and_settings) {
 
   const FileJob clicks = job_for("user_id,item_id,timestamp\nann,dune,99\n");
   EXPECT_EQ(clicks.said, path_ + " holds clicks: user_id, item_id\n");
-  EXPECT_EQ(clicks.question, "--user ann");
+  EXPECT_EQ(clicks.example_predict_options, "--user ann");
   EXPECT_EQ(make_job(clicks.text).model_name, "ranking");
   EXPECT_EQ(make_job(job_for(ratings_, {"model.kind=ranking"}).text).model_name, "ranking");
 
   EXPECT_EQ(make_job(job_for("a\tr\tb\n").text).model_name, "kge");
-  EXPECT_EQ(job_for("a\tr\tb\n").question, "--head a --relation r");
+  EXPECT_EQ(job_for("a\tr\tb\n").example_predict_options, "--head a --relation r");
   EXPECT_EQ(make_job(job_for("1 2:1\n-1 3:1\n").text).engine.text("model.loss"), "logistic");
   EXPECT_EQ(make_job(job_for("1 2:1\n7 3:1\n").text).engine.text("model.loss"), "squared");
   const FileJob table = job_for("age,rooms,bought\n41,8,no\n17,2,yes\n30,1,no\n");

@@ -23,7 +23,7 @@ bool grows(const Parallelism& parallelism) {
 
 }  // namespace
 
-float first_squares(const Parallelism& parallelism) {
+float adagrad_initial_sum_factor(const Parallelism& parallelism) {
   if (!grows(parallelism) || parallelism.merges) return 1;
   const auto workers = static_cast<float>(parallelism.workers);
   return std::min(1.0F, std::max(1 / workers, workers / 16));

@@ -42,7 +42,7 @@ struct StepScaling {
 // additions to these sums by n, so the initial sum is divided by n as well. Beyond 4 workers the
 // factor is n / 16, but at most 1, so that the first update is never more than 4 times as large as
 // in one process.
-float first_squares(const Parallelism& parallelism);
+float adagrad_initial_sum_factor(const Parallelism& parallelism);
 
 // For dense models, which change all parameters by the mean gradient of a batch. `batch` is the
 // batch size for one process. `adaptive` says that the size of an update does not depend on the

@@ -37,8 +37,8 @@ TEST(StepScaling, Each_worker_takes_at_least_64_steps_an_epoch) {
 TEST(StepScaling, A_mean_of_rows_needs_larger_steps) {
   EXPECT_EQ(step_scaling_for_rows(kReplicas, 512, true, 1'000'000).rate, 2);
   EXPECT_EQ(step_scaling_for_rows(kReplicas, 512, false, 1'000'000).rate, 4);
-  EXPECT_EQ(first_squares(kReplicas), 0.25F);
-  EXPECT_EQ(first_squares({.workers = 16, .averages = true}), 1);
+  EXPECT_EQ(adagrad_initial_sum_factor(kReplicas), 0.25F);
+  EXPECT_EQ(adagrad_initial_sum_factor({.workers = 16, .averages = true}), 1);
   EXPECT_EQ(
       step_scaling_for_rows({.workers = 4, .averages = true, .outer = true}, 512, true, 1e6).rate,
       1);
@@ -49,7 +49,7 @@ TEST(StepScaling, Steps_as_set_are_those_of_the_papers) {
   EXPECT_EQ(step_scaling_for_means(raw, 64, false).batch, 64U);
   EXPECT_EQ(step_scaling_for_rows(raw, 512, true, 100).batch, 512U);
   EXPECT_EQ(step_scaling_for_rows(raw, 512, true, 100).rate, 1);
-  EXPECT_EQ(first_squares(raw), 1);
+  EXPECT_EQ(adagrad_initial_sum_factor(raw), 1);
 }
 
 TEST(StepScaling, It_is_said_only_where_it_is_not_what_was_set) {

@@ -106,7 +106,7 @@ class Task {
   virtual MergePlan merge_plan() const { return {}; }
   // A sentence for the user that says how batch size and learning rate were adapted to the number
   // of workers (step_scaling.h). Empty if they were not.
-  const std::string& step_scaling_note() const { return pace_; }
+  const std::string& step_scaling_note() const { return step_scaling_note_; }
 
   // An evaluation is divided into parts, which are shared out among the workers. evaluate() adds
   // the statistics of one part to `sums`, which has metric_sums() entries and starts at zero.
@@ -119,7 +119,7 @@ class Task {
   virtual std::vector<Metric> metrics(std::span<const double> sums) const = 0;
 
  protected:
-  std::string pace_;  // see step_scaling_note()
+  std::string step_scaling_note_;  // see step_scaling_note()
 };
 
 }  // namespace hemiola

@@ -45,7 +45,8 @@ void Coordinator::on_join(NodeId from, const Join& join, Instant now, Outbox& ou
   const bool is_new = planner_.add_joining(from, join);
   const std::string arrival = name_of(from) + " is here with " + number_of(join.workers, "worker");
   if (started) {
-    out.log(Level::info, arrival + (join.reads ? " and reads its data" : " and wants to join"));
+    out.log(Level::info,
+            arrival + (join.is_loading_data ? " and reads its data" : " and wants to join"));
     return propose_membership(now, out);
   }
   if (early_failure_) return end_after_early_failure(now, out);

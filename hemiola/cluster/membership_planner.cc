@@ -65,7 +65,7 @@ Membership MembershipPlanner::next_membership(Stage stage) const {
   }
   if (next.members.empty()) next.members.swap(next.leaving);
   for (const auto& [node, join] : joining_) {
-    const bool would_delay_job = join.reads && stage != Stage::gathering;
+    const bool would_delay_job = join.is_loading_data && stage != Stage::gathering;
     if (!takes_requests || would_delay_job || next.has(node)) continue;
     next.members.push_back({node, join.address, join.workers, {}, join.instance});
   }

@@ -70,7 +70,7 @@ struct Form {
 
 using JoinForm =
     Form<Join, &Join::version, &Join::instance, &Join::rank, &Join::nodes, &Join::workers,
-         &Join::job_hash, &Join::address, &Join::job_summary, &Join::reads, &Join::data>;
+         &Join::job_hash, &Join::address, &Join::job_summary, &Join::is_loading_data, &Join::data>;
 Bytes Join::encode() const { return JoinForm::write(*this); }
 std::optional<Join> Join::decode(const Bytes& body) {
   Reader in(body);
@@ -87,9 +87,9 @@ std::optional<Ready> Ready::decode(const Bytes& body) { return ReadyForm::read(b
 using HeartbeatForm =
     Form<Heartbeat, &Heartbeat::number, &Heartbeat::elapsed, &Heartbeat::blocks_wait_for,
          &Heartbeat::reduce_waits_for, &Heartbeat::finish_waits_for, &Heartbeat::instance,
-         &Heartbeat::shutting_down, &Heartbeat::reads, &Heartbeat::waited, &Heartbeat::links,
-         &Heartbeat::roll_call, &Heartbeat::answers, &Heartbeat::alert, &Heartbeat::opens_all_links,
-         &Heartbeat::awaited_sum>;
+         &Heartbeat::shutting_down, &Heartbeat::is_loading_data, &Heartbeat::waited,
+         &Heartbeat::links, &Heartbeat::roll_call, &Heartbeat::answers, &Heartbeat::alert,
+         &Heartbeat::opens_all_links, &Heartbeat::awaited_sum>;
 Bytes Heartbeat::encode() const { return HeartbeatForm::write(*this); }
 std::optional<Heartbeat> Heartbeat::decode(const Bytes& body) { return HeartbeatForm::read(body); }
 

@@ -52,7 +52,8 @@ struct Join {
   uint64_t job_hash = 0;
   std::string address;  // where other nodes can connect to the sender
   std::string job_summary;
-  bool reads = false;  // the sender is still loading its data, and will ask again afterwards
+  bool is_loading_data =
+      false;  // the sender is still loading its data, and will ask again afterwards
   DataFingerprint data;
 
   Bytes encode() const;
@@ -114,9 +115,9 @@ struct Heartbeat {
   std::string reduce_waits_for;
   std::string finish_waits_for;
   uint64_t instance = 0;
-  bool shutting_down = false;  // the job is shutting down, so no more blocks are assigned
-  bool reads = false;          // the sender is still loading its data
-  Duration waited;             // the mean over the sender's workers of their total waiting time
+  bool shutting_down = false;    // the job is shutting down, so no more blocks are assigned
+  bool is_loading_data = false;  // the sender is still loading its data
+  Duration waited;               // the mean over the sender's workers of their total waiting time
   LinkReport links;
   bool roll_call = false;  // asks the receiver for a heartbeat at once (roll_call.h)
   uint64_t answers = 0;    // the number of the heartbeat that asked for this one; 0: none did

@@ -17,7 +17,7 @@ class NodeStatus {
  public:
   // `options` must outlive this object. options.self is this node's id.
   explicit NodeStatus(const ClusterOptions& options) : options_(options) {
-    set_loading(options.self, options.reads);  // `reads`: the node starts by loading its data
+    set_loading(options.self, options.loads_data_first);
   }
 
   // The nodes that are still loading their data, possibly including this one.
@@ -60,7 +60,7 @@ class NodeStatus {
     heartbeat.answers = 0;
     heartbeat.number = ++heartbeats_;
     heartbeat.instance = options_.instance;  // tells this process from earlier ones of the node
-    heartbeat.reads = is_loading();
+    heartbeat.is_loading_data = is_loading();
     heartbeat.waited = waited_[options_.self];
     return heartbeat;
   }

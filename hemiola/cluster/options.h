@@ -97,7 +97,7 @@ struct ClusterOptions {
   // that they are ready before work starts.
   uint32_t state_machines = 0;
   // The node first loads its training data, and signals with a Prepared event that it has done so.
-  bool reads = false;
+  bool loads_data_first = false;
 
   // Identifies this execution of the job. It is used if this node creates the first membership.
   std::string run;

@@ -122,7 +122,7 @@ class Scenario {
     } else if (key == "hash") {
       o.job_hash = std::stoull(value);
     } else if (key == "reads") {
-      o.reads = value == "yes";
+      o.loads_data_first = value == "yes";
     } else if (key == "join_timeout") {
       o.join_timeout = duration(value);
     } else if (key == "on_silence") {

@@ -208,7 +208,7 @@ void ClusterStateMachine::on_heartbeat(NodeId from, Generation generation, Heart
   }
   if (membership_.has(from) && !membership_.has(from, heartbeat.instance)) return;
   status_.set_waited(from, heartbeat.waited);
-  status_.set_loading(from, heartbeat.reads);
+  status_.set_loading(from, heartbeat.is_loading_data);
   if (coordinates() && generation == membership_.generation) {
     coordinator_->note_awaited_sum(from, heartbeat.awaited_sum);
   }

@@ -19,9 +19,9 @@
 // has failed. JobOver is emitted once, and after it the state machine neither reads nor completes
 // any call.
 //
-// A node can join while it is still loading its data (ClusterOptions::reads). The first members
-// wait for each other's data, however long that takes. A running job admits a node only after its
-// Prepared event, which says that the data are loaded, so that training never waits for a
+// A node can join while it is still loading its data (ClusterOptions::loads_data_first). The first
+// members wait for each other's data, however long that takes. A running job admits a node only
+// after its Prepared event, which says that the data are loaded, so that training never waits for a
 // newcomer's data.
 //
 // If the job survives failures (ClusterOptions::survives_failures), a roll call, which asks all

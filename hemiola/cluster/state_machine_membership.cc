@@ -40,7 +40,7 @@ void ClusterStateMachine::send_join(Outbox& out) {
   join.job_hash = options_.job_hash;
   join.address = options_.address;
   join.job_summary = options_.job_summary;
-  join.reads = status_.is_loading();
+  join.is_loading_data = status_.is_loading();
   join.data = data_;
   out.send(leader(), Kind::join, join.encode());
 }

@@ -35,7 +35,7 @@ class InTheMembership : public testing::Test {
     options.on_silence = OnSilence::remove;
     options.membership_storage = storage_;
     options.run = "runs/x/8";
-    options.reads = reads_;
+    options.loads_data_first = reads_;
     machine_ = std::make_unique<ClusterStateMachine>(options);
     on(TimerFired{StateMachineId::cluster, 0});
     generation_ = {};
@@ -51,7 +51,7 @@ class InTheMembership : public testing::Test {
     Join join;
     join.rank = NodeId{node}, join.nodes = 3, join.workers = 1, join.instance = instance;
     join.address = "tcp:a:1";
-    join.reads = reads;
+    join.is_loading_data = reads;
     join.data = data;
     say(node, Kind::join, join.encode());
   }
@@ -541,10 +541,10 @@ TEST_F(InTheMembership, A_node_that_joins_a_running_job_asks_again_when_it_has_r
   be(3, Generation{4});
   on(PeerUp{NodeId{0}});
   ASSERT_EQ(out_.sends.size(), 1u);
-  EXPECT_TRUE(Join::decode(out_.sends[0].body)->reads);
+  EXPECT_TRUE(Join::decode(out_.sends[0].body)->is_loading_data);
   on(Prepared{});
   ASSERT_EQ(out_.sends.size(), 2u);
-  EXPECT_FALSE(Join::decode(out_.sends[1].body)->reads);
+  EXPECT_FALSE(Join::decode(out_.sends[1].body)->is_loading_data);
 }
 
 TEST_F(InTheMembership, A_node_that_is_asked_to_leave_while_it_reads_does_so_alone) {

@@ -132,7 +132,7 @@ TEST(ClusterStateMachine, Restart_points_of_worker_0_reach_every_log_unless_the_
 
 TEST(ClusterStateMachine, A_job_resumes_from_the_log_that_it_is_given_before_its_data_are_read) {
   ClusterOptions options;
-  options.reads = true;
+  options.loads_data_first = true;
   NodeCore core(NodeId{0});
   core.add(StateMachineId::cluster, std::make_unique<ClusterStateMachine>(options));
   Outbox out;

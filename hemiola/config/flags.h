@@ -32,10 +32,10 @@ struct Flags {
   std::string run_folder;  // the directory for its checkpoints and results; empty: it has none
   // Whether the user has specified `run_folder`. If so, this node uses it even if other nodes have
   // chosen a different one.
-  bool named_out = false;
+  bool folder_is_explicit = false;
   // The run's random id, by which a node recognises the run's folder. If it is empty, no folder has
   // been set up for the nodes to share.
-  std::string mark;
+  std::string run_id;
   // An error message if the run cannot begin. Nodes that join a running job ignore it.
   std::string refusal;
   ResumeFlags resume;

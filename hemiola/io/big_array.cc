@@ -142,7 +142,7 @@ void BigBytes::save(const std::string& path) {
   *this = mapped(path, size_);
 }
 
-void BigBytes::rest() const {
+void BigBytes::release_pages() const {
   if (is_mapped() && data_) ::madvise(data_, capacity_, MADV_DONTNEED);
 }
 
@@ -160,7 +160,7 @@ void BigBytes::fetch(size_t begin, size_t end) const {
 }
 
 void BigBytes::check(size_t begin, size_t end) const {
-  if (fits(begin, end)) return;
+  if (verify(begin, end)) return;
   ::unlink(path_.c_str());
   throw DiskError(damaged_text() + "; start again, and the data cache is rebuilt");
 }

@@ -44,7 +44,7 @@ TEST(BigArray, A_saved_one_is_mapped_again_and_grows_in_memory) {
     BigArray<uint32_t> mapped;
     mapped.bytes() = BigBytes::mapped(folder.path("a"), 400'000);
     EXPECT_EQ(mapped, array);
-    mapped.bytes().rest();
+    mapped.bytes().release_pages();
     EXPECT_EQ(mapped[5], 12U);
     mapped.push_back(2);
     mapped[5] = 1;

@@ -12,7 +12,7 @@ uint32_t PageSums::of_page(std::span<const std::byte> bytes, size_t page) {
       hash_bytes(bytes.subspan(begin, std::min(kPage, bytes.size() - begin))));
 }
 
-bool PageSums::fit(std::span<const std::byte> bytes, size_t begin, size_t end) {
+bool PageSums::verify(std::span<const std::byte> bytes, size_t begin, size_t end) {
   for (size_t page = begin / kPage; page < pages(end); ++page) {
     if (fits_[page].load(std::memory_order_relaxed)) continue;
     if (of_page(bytes, page) != sums_[page]) return false;

@@ -14,12 +14,12 @@ TEST(PageSums, A_changed_byte_is_found_in_its_page_until_the_page_was_compared) 
   }
   ASSERT_EQ(sums.size(), 4U);
   PageSums pages(sums);
-  EXPECT_TRUE(pages.fit(bytes, 0, PageSums::kPage));
+  EXPECT_TRUE(pages.verify(bytes, 0, PageSums::kPage));
   bytes[7] ^= std::byte{1};
   bytes.back() ^= std::byte{1};
-  EXPECT_TRUE(pages.fit(bytes, 0, 3 * PageSums::kPage));
-  EXPECT_FALSE(pages.fit(bytes, bytes.size() - 1, bytes.size()));
-  EXPECT_FALSE(PageSums(sums).fit(bytes, 5, 6));
+  EXPECT_TRUE(pages.verify(bytes, 0, 3 * PageSums::kPage));
+  EXPECT_FALSE(pages.verify(bytes, bytes.size() - 1, bytes.size()));
+  EXPECT_FALSE(PageSums(sums).verify(bytes, 5, 6));
 }
 
 }  // namespace

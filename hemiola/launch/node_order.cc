@@ -32,7 +32,7 @@ Bytes encode(const NodeOrder& order) {
   w.put(static_cast<uint32_t>(order.settings.size()));
   for (const auto& s : order.settings) w.put_text(s.key).put_text(s.text).put_text(s.where);
   const Flags& f = order.flags;
-  w.put_text(run_text(f));
+  w.put_text(encode_run_identity(f));
   w.put(f.json).put(f.quiet).put(f.verbose).put(f.terminal).put(f.colour);
   w.put_text(f.events_file);
   w.put(f.faults);
@@ -55,7 +55,7 @@ NodeOrder decode_order(const Bytes& bytes) {
     setting.where = r.get_text();
   }
   Flags& f = order.flags;
-  const bool has_run = read_run(r.get_text(), f);
+  const bool has_run = decode_run_identity(r.get_text(), f);
   f.json = r.get<bool>();
   f.quiet = r.get<bool>();
   f.verbose = r.get<bool>();

@@ -15,7 +15,7 @@ NodeOrder example() {
   order.user_program = true;
   order.environment = {{"RANK", "2"}, {"WORLD_SIZE", "3"}};
   order.flags.run_folder = "runs/x";
-  order.flags.mark = "0a1b2c3d";
+  order.flags.run_id = "0a1b2c3d";
   order.flags.quiet = true;
   order.flags.events_file = "events.jsonl";
   order.flags.faults.stall_chance = 0.25;
@@ -38,7 +38,7 @@ TEST(NodeOrder, Decoding_restores_every_field) {
   EXPECT_TRUE(decoded.user_program);
   EXPECT_EQ(decoded.environment, order.environment);
   EXPECT_EQ(decoded.flags.run_folder, "runs/x");
-  EXPECT_EQ(decoded.flags.mark, "0a1b2c3d");
+  EXPECT_EQ(decoded.flags.run_id, "0a1b2c3d");
   EXPECT_TRUE(decoded.flags.quiet);
   EXPECT_EQ(decoded.flags.events_file, "events.jsonl");
   EXPECT_EQ(decoded.flags.faults.stall_chance, 0.25);

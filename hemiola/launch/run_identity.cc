@@ -4,20 +4,20 @@
 
 namespace hemiola {
 
-std::string run_text(const Flags& flags) {
+std::string encode_run_identity(const Flags& flags) {
   Writer out;
-  out.put_text(flags.run_folder).put_text(flags.mark).put_text(flags.refusal);
+  out.put_text(flags.run_folder).put_text(flags.run_id).put_text(flags.refusal);
   const ResumeFlags& r = flags.resume;
   out.put_text(r.path).put(r.epoch).put(r.planned_workers).put(r.number).put(r.last);
   const Bytes bytes = std::move(out).take();
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
 
-bool read_run(const std::string& text, Flags& flags) {
+bool decode_run_identity(const std::string& text, Flags& flags) {
   const Bytes bytes = Bytes::copy_of(text);
   Reader in(bytes);
   flags.run_folder = in.get_text();
-  flags.mark = in.get_text();
+  flags.run_id = in.get_text();
   flags.refusal = in.get_text();
   ResumeFlags& r = flags.resume;
   r.path = in.get_text();
@@ -31,7 +31,7 @@ bool read_run(const std::string& text, Flags& flags) {
 std::string checkpoint_folder(const EngineConfig& config, const Flags& flags) {
   const std::string& shared = config.checkpoint.folder;
   if (shared.empty()) return flags.run_folder + "/checkpoints";
-  return flags.mark.empty() ? shared : shared + "/" + config.name + "-" + flags.mark;
+  return flags.run_id.empty() ? shared : shared + "/" + config.name + "-" + flags.run_id;
 }
 
 }  // namespace hemiola

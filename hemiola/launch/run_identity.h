@@ -17,9 +17,9 @@ namespace hemiola {
 // Serialises the fields of `flags` (a node's launch options) that identify the run: its folder, its
 // random id, where it resumes, and the reason if it cannot begin. Despite the name, the result is
 // binary.
-std::string run_text(const Flags& flags);
-// The inverse of run_text(). Returns false if the text is malformed.
-bool read_run(const std::string& text, Flags& flags);
+std::string encode_run_identity(const Flags& flags);
+// The inverse of encode_run_identity(). Returns false if the text is malformed.
+bool decode_run_identity(const std::string& text, Flags& flags);
 
 // Where this run's checkpoints are: in the run's folder, or under the folder that the setting
 // `checkpoint.dir` names, if it is set.

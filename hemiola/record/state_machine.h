@@ -44,7 +44,8 @@ class RecordStateMachine final : public StateMachine {
   struct Options {
     NodeId self;
     // The *period* is the time between two transmissions of the record. This is its length at the
-    // start of a run. It then grows to about a second.
+    // start of a run. It then grows to about a second, or to several in a job of 16 or more
+    // nodes.
     Duration shortest_period = milliseconds(50);
     // Called on the leader after each period.
     std::function<void()> on_period = {};

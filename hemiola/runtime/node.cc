@@ -148,8 +148,8 @@ void Node::watch_memory() {
 
 void Node::enter_folder() {
   Flags& flags = attachment_.flags;
-  if (flags.mark.empty() || driver_.simulated) return;
-  folder_.emplace(RunFolder::join(flags.run_folder, flags.mark));
+  if (flags.run_id.empty() || driver_.simulated) return;
+  folder_.emplace(RunFolder::join(flags.run_folder, flags.run_id));
   if (folder_->path() != flags.run_folder && attachment_.sees_run_folder) {
     setup_.events->log(
         Level::warning,

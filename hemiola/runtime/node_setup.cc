@@ -49,7 +49,7 @@ EngineSettings settings_of(const Config& config, const std::vector<NamedSetting>
 Flags flags_of(const Config& config) {
   const Output& output = config.output;
   return {.run_folder = config.folder,
-          .named_out = !config.folder.empty(),
+          .folder_is_explicit = !config.folder.empty(),
           .json = output.json,
           .quiet = output.quiet,
           .verbose = output.verbose,

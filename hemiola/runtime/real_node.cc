@@ -77,7 +77,7 @@ std::string public_address(const NodePlace& place, const net::Listener& listener
 RealNode::RealNode(const Config& config) : cpu_before_(process_cpu_seconds()) {
   supervisor_ = SupervisorLink::of_this_process();
   try {
-    supervisor_ ? take_order(config) : find_place(config);
+    supervisor_ ? read_supervisor_instructions(config) : find_place(config);
     node_.emplace(setup_, place_.self, driver_for_node());
     take_signals();
     connect();
@@ -116,7 +116,7 @@ Node::Driver RealNode::driver_for_node() {
           .unix_time = unix_time};
 }
 
-void RealNode::take_order(const Config& config) {
+void RealNode::read_supervisor_instructions(const Config& config) {
   const NodeOrder& order = supervisor_->order();
   std::vector<NamedSetting> settings = order.settings;
   settings.push_back({"cluster.nodes", std::to_string(order.nodes), "the launcher"});
@@ -204,8 +204,8 @@ void RealNode::connect() {
   cluster.job_summary = agreement_text(config);
   const bool has_store = !place_.store_socket.empty() || config.has_external_store();
   cluster.membership_storage = has_store ? MembershipStorage::store : MembershipStorage::leader;
-  cluster.reads = true;
-  cluster.run = run_text(setup_.flags);
+  cluster.loads_data_first = true;
+  cluster.run = encode_run_identity(setup_.flags);
 
   auto core = std::make_unique<NodeCore>(place_.self);
   core_ = core.get();
@@ -266,7 +266,7 @@ void RealNode::serve_files() {
   const CallRunner run_call = [this](Call& call) { driver_->call(call); };
   const FilePlaces data = [this](const std::string& name) { return exchange_->locate(name); };
   FileServer(run_call, offer_ ? offer_->with_run_files(data) : data,
-             [this](const std::string& name) { return sending_store_->place(name); })
+             [this](const std::string& name) { return sending_store_->local_path_of(name); })
       .serve();
 }
 

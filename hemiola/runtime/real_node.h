@@ -58,10 +58,10 @@ class RealNode {
   // The callbacks through which node_ uses the driver and this object.
   Node::Driver driver_for_node();
   // These two find this node's rank, addresses and settings. find_place() reads them from the
-  // environment of an external launcher such as Slurm. take_order() gets them from the
-  // *supervisor*, Hemiola's own process for starting nodes.
+  // environment of an external launcher such as Slurm. read_supervisor_instructions() gets them
+  // from the *supervisor*, Hemiola's own process for starting nodes.
   void find_place(const Config& config);
-  void take_order(const Config& config);
+  void read_supervisor_instructions(const Config& config);
   // Makes termination signals, and the supervisor's requests, ask this node to leave gracefully.
   void take_signals();
   void connect();

@@ -67,7 +67,7 @@ RecordFiles::RecordFiles(const NodeSetup& setup, const Flags& flags, const Decla
       next_write_ns_((created_at_ + kFirstWrite).ns),
       facts_(facts_of(setup.engine(), declared)),
       known_fingerprint_(fingerprint_of_file()) {
-  facts_.id = flags.mark;
+  facts_.id = flags.run_id;
   facts_.simulated = unix_time == 0;
   record::RunRecord known{.processes = recorder.processes()};
   facts_.started_at = std::max(unix_time - known.seconds(), 0.0);

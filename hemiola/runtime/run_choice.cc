@@ -41,7 +41,7 @@ RunFolder begin_run(NodeSetup& setup, const std::optional<std::string>& resume,
     const bool has_failed = named && has_run(run) && !is_there(run + "/summary.json");
     if (!has_failed) return begin_run(setup, std::nullopt, runs);
     RunFolder folder = RunFolder::resume(run);
-    flags.mark = folder.mark();
+    flags.run_id = folder.run_id();
     return folder;
   }
   const std::string from = resume ? source_of_resume(setup, *resume) : "";
@@ -52,7 +52,7 @@ RunFolder begin_run(NodeSetup& setup, const std::optional<std::string>& resume,
                      : named   ? RunFolder::begin(flags.run_folder)
                                : RunFolder::next(runs);
   flags.run_folder = folder.path();
-  flags.mark = folder.mark();
+  flags.run_id = folder.run_id();
   if (resume) flags.resume = checkpoint_to_resume(setup, continues ? "" : from, *setup.events);
   return folder;
 }
@@ -126,7 +126,7 @@ ResumeFlags checkpoint_to_resume(const NodeSetup& setup, const std::string& from
   // A user's program need not have epochs.
   if (frontend || manifest.epoch() > 0) text += fmt::format(", epoch {}", manifest.epoch());
   if (frontend && frontend->epochs > 0) text += fmt::format(" of {}", frontend->epochs);
-  if (const size_t blocks = manifest.unfinished_blocks(); blocks > 0) {
+  if (const size_t blocks = manifest.blocks_done_in_epoch(); blocks > 0) {
     text += fmt::format(" and {} block{}", blocks, blocks == 1 ? "" : "s");
   }
   // Only the nodes know the scheme of a user's program.
@@ -155,11 +155,12 @@ void link_checkpoints(const EngineConfig& config, const Flags& flags) {
 
 bool join_run(const EngineConfig& config, const std::string& text, Flags& flags) {
   Flags told = flags;
-  if (!read_run(text, told)) throw Error("what the first node tells about the run cannot be read");
+  if (!decode_run_identity(text, told))
+    throw Error("what the first node tells about the run cannot be read");
   if (!told.refusal.empty()) throw Error(told.refusal);
   // A launcher names the run, but it does not know of a checkpoint that node 0 has fetched.
-  if (told.mark == flags.mark && (flags.resume || !told.resume)) return false;
-  if (flags.named_out) told.run_folder = flags.run_folder;
+  if (told.run_id == flags.run_id && (flags.resume || !told.resume)) return false;
+  if (flags.folder_is_explicit) told.run_folder = flags.run_folder;
   ResumeFlags& resume = told.resume;
   if (resume.number > 0) {
     resume.path = checkpoint_folder(config, told) + "/" + checkpoint_name(resume.number);

@@ -18,9 +18,9 @@ TEST(RunChoice, A_node_that_joins_writes_where_it_is_told_unless_it_was_given_a_
   const EngineConfig& job = settings.config();
   Flags first;
   first.run_folder = "runs/a/7";
-  first.mark = "0a1b2c3d";
+  first.run_id = "0a1b2c3d";
   first.resume = {"runs/a/7/checkpoints/ckpt-000002", 1, 8, 2, 3};
-  const std::string told = run_text(first);
+  const std::string told = encode_run_identity(first);
   Flags flags;
   EXPECT_TRUE(join_run(job, told, flags));
   EXPECT_EQ(flags.run_folder, "runs/a/7");
@@ -29,7 +29,7 @@ TEST(RunChoice, A_node_that_joins_writes_where_it_is_told_unless_it_was_given_a_
   EXPECT_FALSE(join_run(job, told, flags));
   Flags own;
   own.run_folder = "mine";
-  own.named_out = true;
+  own.folder_is_explicit = true;
   EXPECT_TRUE(join_run(job, told, own));
   EXPECT_EQ(own.run_folder, "mine");
   EXPECT_EQ(own.resume.path, "mine/checkpoints/ckpt-000002");
@@ -40,7 +40,7 @@ TEST(RunChoice, A_run_that_cannot_begin_is_refused_by_all_nodes_for_the_same_rea
   Flags first, flags;
   first.refusal = "there is a run already";
   try {
-    join_run(settings_of({}).config(), run_text(first), flags);
+    join_run(settings_of({}).config(), encode_run_identity(first), flags);
     FAIL();
   } catch (const Error& error) {
     EXPECT_STREQ(error.what(), "there is a run already");
@@ -83,7 +83,7 @@ TEST_F(BeginRun, Where_checkpoints_are_elsewhere_each_run_has_a_folder_there) {
   link_checkpoints(one.engine(), one.flags);
   link_checkpoints(two.engine(), two.flags);
   const fs::path place = fs::read_symlink("runs/a/1/checkpoints");
-  EXPECT_EQ(place, fs::absolute("all/a-" + first.mark()));
+  EXPECT_EQ(place, fs::absolute("all/a-" + first.run_id()));
   EXPECT_NE(place, fs::read_symlink("runs/a/2/checkpoints"));
 }
 

@@ -31,7 +31,7 @@ std::string place_below(const std::string& name, const std::string& folder) {
 RunOffer::RunOffer(const Flags& flags) : out_(flags.run_folder), resumed_(flags.resume.path) {
   std::error_code ignored;
   std::filesystem::create_directories(out_, ignored);
-  const std::string text = run_text(flags);
+  const std::string text = encode_run_identity(flags);
   Publisher file(out_ + "/" + kOffer);
   file.write(text.data(), text.size());
   file.commit();
@@ -60,13 +60,13 @@ RemoteRun ask_for_run(const EngineConfig& config, const Flags& flags, const Call
   }
   join_run(config, text, run.flags);
   Flags told;
-  read_run(text, told);
+  decode_run_identity(text, told);
   // If the same offer can be read locally, this node shares the run folder with node 0.
   if (text_in(told.run_folder + "/" + kOffer) == text) return run;
   run.sees_folder = false;
   if (!told.resume) return run;
   // Without a shared folder, the checkpoint to resume from must be downloaded.
-  const std::string folder = "runs/.packed/received/" + told.mark + "-" +
+  const std::string folder = "runs/.packed/received/" + told.run_id + "-" +
                              std::filesystem::path(told.resume.path).filename().string();
   std::filesystem::create_directories(folder);
   const std::string manifest(kManifestFile);

@@ -140,7 +140,7 @@ void RunReport::publish() {
 void RunReport::announce_result() {
   if (model_) events().emit(*model_);
   if (record_files_) record_files_->write_result(summary_);
-  events().emit(run_finished(summary_, flags_.mark.empty() ? "" : flags_.run_folder));
+  events().emit(run_finished(summary_, flags_.run_id.empty() ? "" : flags_.run_folder));
 }
 
 std::string scheme_text(const EngineConfig& config, const Declarations& declared) {

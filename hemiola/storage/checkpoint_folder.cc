@@ -87,11 +87,11 @@ std::string checkpoints_of_run(const std::string& run) {
   std::error_code error;
   const fs::path target = fs::canonical(path, error);
   const std::string lock = read_regular_file(run + "/lock");
-  const std::string mark = lock.substr(0, lock.find('\n'));
-  // The lock may be forged too, so a date or a word at the end of a name must not pass as a mark.
-  const bool looks_drawn = mark.size() == 8 && mark.find_first_of("abcdef") != mark.npos &&
-                           mark.find_first_not_of("0123456789abcdef") == mark.npos;
-  if (looks_drawn && target.filename().string().ends_with("-" + mark)) return path;
+  const std::string run_id = lock.substr(0, lock.find('\n'));
+  // The lock may be forged too, so a date or a word at the end of a name must not pass as a run id.
+  const bool looks_drawn = run_id.size() == 8 && run_id.find_first_of("abcdef") != run_id.npos &&
+                           run_id.find_first_not_of("0123456789abcdef") == run_id.npos;
+  if (looks_drawn && target.filename().string().ends_with("-" + run_id)) return path;
   throw Error(path + " is a symbolic link to " + (error ? "a folder" : target.string()) +
               ", which this run has not made; remove the link, and use checkpoint.dir to "
               "keep checkpoints in another folder");

@@ -309,7 +309,7 @@ uint64_t StoredTable::rows_in_shards() const {
   return sum;
 }
 
-size_t Manifest::unfinished_blocks() const { return progress_log->done().size(); }
+size_t Manifest::blocks_done_in_epoch() const { return progress_log->done().size(); }
 
 std::vector<StoredFile> Manifest::files() const {
   std::vector<StoredFile> files = replicas;

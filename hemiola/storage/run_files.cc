@@ -98,10 +98,11 @@ void check_run_folder(const std::string& folder) {
   refuse_special_files_below(is_link(checkpoints) ? checkpoints + "/." : checkpoints);
 }
 
-std::string mark_in(const std::string& lock_text, const std::string& path) {
-  const std::string mark = lock_text.substr(0, lock_text.find('\n'));
-  const bool fits = mark.size() == 8 && mark.find_first_not_of("0123456789abcdef") == mark.npos;
-  if (fits || lock_text.empty()) return mark;
+std::string run_id_in(const std::string& lock_text, const std::string& path) {
+  const std::string run_id = lock_text.substr(0, lock_text.find('\n'));
+  const bool fits =
+      run_id.size() == 8 && run_id.find_first_not_of("0123456789abcdef") == run_id.npos;
+  if (fits || lock_text.empty()) return run_id;
   throw Error(path + " is not from a run: name another folder with --out");
 }
 
@@ -149,7 +150,7 @@ void remove_record_and_report(const std::string& folder) {
 bool was_run_in(const std::string& folder) {
   const std::string lock = folder + "/lock";
   try {
-    if (!mark_in(read_regular_file(lock), lock).empty()) return true;
+    if (!run_id_in(read_regular_file(lock), lock).empty()) return true;
   } catch (const Error&) {
     return false;
   }

@@ -64,7 +64,7 @@ TEST(RunFiles, A_folder_is_a_run_s_only_if_a_run_has_written_there) {
   EXPECT_TRUE(was_run_in(folder.path("")));
   folder.write("lock", "poetry");
   EXPECT_FALSE(was_run_in(folder.path("")));
-  EXPECT_THROW(mark_in("poetry", "lock"), Error);
+  EXPECT_THROW(run_id_in("poetry", "lock"), Error);
 }
 
 }  // namespace

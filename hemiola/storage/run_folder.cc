@@ -59,10 +59,10 @@ std::string numbered(const std::string& runs, uint32_t number) {
   return fmt::format("{}/{}", runs, number);
 }
 
-std::string new_mark() {
+std::string new_run_id() {
   uint32_t number = 0;
   if (::getrandom(&number, sizeof number, 0) != sizeof number) {
-    throw Error("cannot draw a mark for the run: " + error_text(errno));
+    throw Error("cannot draw an id for the run: " + error_text(errno));
   }
   // It begins with a letter, so that checkpoints_of_run() can tell it from a date.
   return fmt::format("{}{:07x}", static_cast<char>('a' + number % 6), number >> 4);
@@ -70,7 +70,7 @@ std::string new_mark() {
 
 // Other processes may begin and remove runs concurrently, so repeat until the link is up to date.
 void link_latest(const std::string& runs) {
-  const std::string link = runs + "/latest", draft = link + "." + new_mark();
+  const std::string link = runs + "/latest", draft = link + "." + new_run_id();
   for (;;) {
     const uint32_t newest = newest_in(runs);
     std::error_code error;
@@ -121,7 +121,7 @@ RunFolder::RunFolder(std::string path) : path_(std::move(path)) {}
 
 RunFolder::RunFolder(RunFolder&& other) noexcept
     : path_(std::move(other.path_)),
-      mark_(std::move(other.mark_)),
+      run_id_(std::move(other.run_id_)),
       lock_(std::exchange(other.lock_, -1)),
       created_(other.created_),
       preexisting_(std::move(other.preexisting_)) {}
@@ -165,7 +165,7 @@ bool RunFolder::open(bool wait) {
     char text[64];
     const ssize_t size = ::pread(lock_, text, sizeof text, 0);
     try {
-      mark_ = mark_in({text, static_cast<size_t>(std::max<ssize_t>(size, 0))}, file);
+      run_id_ = run_id_in({text, static_cast<size_t>(std::max<ssize_t>(size, 0))}, file);
     } catch (const Error&) {
       ::close(std::exchange(lock_, -1));  // so that the file stays
       throw;
@@ -179,14 +179,15 @@ bool RunFolder::open(bool wait) {
   }
 }
 
-// Writes the mark and downgrades the lock to shared. REQUIRES: the lock is held exclusively.
-void RunFolder::write_mark_and_share(const std::string& mark) {
-  const std::string text = mark + "\n";
-  if (mark != mark_ && (::ftruncate(lock_, 0) != 0 ||
-                        ::pwrite(lock_, text.data(), text.size(), 0) < 0 || ::fsync(lock_) != 0)) {
+// Writes the run id and downgrades the lock to shared. REQUIRES: the lock is held exclusively.
+void RunFolder::write_id_and_share(const std::string& run_id) {
+  const std::string text = run_id + "\n";
+  if (run_id != run_id_ &&
+      (::ftruncate(lock_, 0) != 0 || ::pwrite(lock_, text.data(), text.size(), 0) < 0 ||
+       ::fsync(lock_) != 0)) {
     throw Error("cannot write " + lock_in(path_) + ": " + error_text(errno));
   }
-  mark_ = mark;
+  run_id_ = run_id;
   lock(lock_, F_OFD_SETLK, F_RDLCK);
 }
 
@@ -196,14 +197,14 @@ RunFolder RunFolder::next(const std::string& runs) {
   uint32_t number = newest_in(runs) + 1;
   // Only one process can make a folder, also where there are no locks.
   while (!error && !fs::create_directory(numbered(runs, number), error) && !error) ++number;
-  return join(numbered(runs, number), new_mark());
+  return join(numbered(runs, number), new_run_id());
 }
 
 RunFolder RunFolder::begin(const std::string& folder) {
   if (has_run(folder) && !is_alive(folder)) throw Error(occupied_text(folder));
   RunFolder run(folder);
   if (!run.open(false)) throw Error(still_running_text(folder));
-  run.write_mark_and_share(new_mark());
+  run.write_id_and_share(new_run_id());
   return run;
 }
 
@@ -213,18 +214,18 @@ RunFolder RunFolder::resume(const std::string& folder) {
     if (attempts == kLockAttempts) throw Error(still_running_text(folder));
     std::this_thread::sleep_for(kLockPoll);
   }
-  run.write_mark_and_share(run.mark_.empty() ? new_mark() : run.mark_);
+  run.write_id_and_share(run.run_id_.empty() ? new_run_id() : run.run_id_);
   return run;
 }
 
-RunFolder RunFolder::join(const std::string& folder, const std::string& mark) {
+RunFolder RunFolder::join(const std::string& folder, const std::string& run_id) {
   for (std::string path = folder;;) {
     RunFolder run(path);
     const bool alone = run.open(true);
     const uint32_t number = number_of(path);
     const bool is_free = alone && !has_run(path);
-    if (alone && (is_free || run.mark_ == mark)) run.write_mark_and_share(mark);
-    if (run.mark_ == mark) {
+    if (alone && (is_free || run.run_id_ == run_id)) run.write_id_and_share(run_id);
+    if (run.run_id_ == run_id) {
       if (number > 0) link_latest(folder_of(path));
       return run;
     }

@@ -66,7 +66,7 @@ TEST(RunFolder, A_run_that_comes_to_nothing_leaves_nothing) {
   finish(RunFolder::next(folder.path("job")));
   {
     const RunFolder run = RunFolder::next(folder.path("job"));
-    const RunFolder other = RunFolder::join(run.path(), run.mark());
+    const RunFolder other = RunFolder::join(run.path(), run.run_id());
     std::ofstream(run.path() + "/metrics.jsonl") << "";
   }
   EXPECT_FALSE(folder.has("job/2"));
@@ -123,21 +123,21 @@ TEST(RunFolder, Nobody_begins_where_a_run_is_or_continues_one_that_is_alive) {
   EXPECT_EQ(refusal_of([&] { RunFolder::begin(mine); }),
             "there is a run in " + mine +
                 " already: continue it with `train --resume`, or name another folder with --out");
-  const std::string mark = RunFolder::resume(mine).mark();
-  EXPECT_EQ(mark.size(), 8U);
-  EXPECT_EQ(RunFolder::resume(mine).mark(), mark);
+  const std::string run_id = RunFolder::resume(mine).run_id();
+  EXPECT_EQ(run_id.size(), 8U);
+  EXPECT_EQ(RunFolder::resume(mine).run_id(), run_id);
 }
 
 TEST(RunFolder, A_machine_that_has_another_run_of_that_number_takes_the_next_free_one) {
   const TempFolder here, there;
   const RunFolder run = RunFolder::next(here.path("job"));
   finish(RunFolder::next(there.path("job")));
-  const RunFolder one = RunFolder::join(there.path("job/1"), run.mark());
-  const RunFolder other = RunFolder::join(there.path("job/1"), run.mark());
+  const RunFolder one = RunFolder::join(there.path("job/1"), run.run_id());
+  const RunFolder other = RunFolder::join(there.path("job/1"), run.run_id());
   EXPECT_EQ(one.path(), there.path("job/2"));
   EXPECT_EQ(other.path(), there.path("job/2"));
   finish(RunFolder::begin(there.path("mine")));
-  EXPECT_NE(refusal_of([&] { RunFolder::join(there.path("mine"), run.mark()); }), "");
+  EXPECT_NE(refusal_of([&] { RunFolder::join(there.path("mine"), run.run_id()); }), "");
 }
 
 TEST(RunFolder, A_name_means_the_newest_run_that_has_what_is_asked_for) {

@@ -45,7 +45,7 @@ bool SendingStore::is_remote() const {
   return text_in(marker) != wanted;
 }
 
-std::string SendingStore::place(const std::string& name) const {
+std::string SendingStore::local_path_of(const std::string& name) const {
   std::unique_lock lock(mutex_);
   for (const auto& [begin, folder] : folders_) {
     if (!name.starts_with(begin)) continue;

@@ -39,7 +39,7 @@ class SendingStore final : public FileStore {
   void follow(const Member& leader);
   // Returns the local path for a file that another node uploads under `name`, while this node is
   // the leader.
-  std::string place(const std::string& name) const;
+  std::string local_path_of(const std::string& name) const;
 
   // These return 0, or an errno value. disk() is the FileStore of the local file system.
   int create(const std::string& path, std::unique_ptr<File>& file) const override;

@@ -11,7 +11,7 @@ namespace {
 TEST(SendingStore, A_file_goes_to_whoever_leads_or_stays_here_if_that_node_is_gone) {
   const test::TempFolder here, there;
   SendingStore leader({}, NodeId{2}, 22), neighbour({}, NodeId{3}, 33);
-  FileServer server({}, {}, [&](const std::string& name) { return leader.place(name); });
+  FileServer server({}, {}, [&](const std::string& name) { return leader.local_path_of(name); });
   const CallRunner run_call = [&](Call& call) {
     auto& asked = static_cast<AskFile&>(call);
     if (asked.to != NodeId{2}) throw Error("gone");

@@ -34,7 +34,7 @@ std::string case_name(const testing::TestParamInfo<Case>& info) { return name_of
 uint32_t copies_left(const Storm& storm) {
   const Placement& placement = storm.table.placement;
   if (!placement.replicates()) return 0;
-  return placement.hot == Placement::kCounted ? storm.rows : placement.hot;
+  return placement.hot == Placement::kByThreshold ? storm.rows : placement.hot;
 }
 
 Storm random_storm(uint64_t seed, const Case& c) {

@@ -102,7 +102,7 @@ class ChecksumVerifier final : public Digest {
     if (!verify_all_ && in_parts_ && bytes.size() > kVerifyLazilyFrom) return;
     std::atomic<bool> fits = true;
     for_parts(run_, bytes.size(), [&](size_t begin, size_t end) {
-      if (!bytes.fits(begin, end)) fits = false;
+      if (!bytes.verify(begin, end)) fits = false;
     });
     if (!fits) throw Error(bytes.damaged_text());
   }
@@ -193,7 +193,7 @@ class PageReleaser final : public DataFields {
  protected:
   void array(const std::string&, BigBytes& array) override {
     bytes += array.size();
-    array.rest();
+    array.release_pages();
   }
   void number(const std::string&, double&) override {}
   void text(const std::string&, std::string&) override {}
@@ -335,13 +335,13 @@ void publish_cache(const std::string& unfinished, const std::string& folder,
 uint64_t read_cached(const CacheOptions& options, const CacheSource& from, const Runner& run,
                      const VisitFields& visit, const std::function<void(const Runner&)>& read,
                      const std::function<void()>& clear) {
-  CachePeers* const peers = from.worked_out ? nullptr : options.peers;
+  CachePeers* const peers = from.is_derived ? nullptr : options.peers;
   if (peers) {
     if (const auto digest = peers->fetch(options, run, visit)) return *digest;
   }
   const auto in_memory = [&] {
     read(run);
-    return from.worked_out ? 0 : digest_of(visit, run);
+    return from.is_derived ? 0 : digest_of(visit, run);
   };
   if (options.folder.empty() || from.version.empty() || from.bytes < options.from_bytes) {
     return in_memory();
@@ -353,7 +353,7 @@ uint64_t read_cached(const CacheOptions& options, const CacheSource& from, const
   fs::create_directories(options.folder, error);
   const auto made = [&](uint64_t digest) {
     if (peers) peers->offer(folder, digest);
-    return from.worked_out ? 0 : digest;
+    return from.is_derived ? 0 : digest;
   };
   const std::string title = from.title.empty() ? "the data" : from.title;
   const CacheLock lock(prefix + ".lock", "caches " + title, options.say);
@@ -399,12 +399,13 @@ std::function<void(uint64_t)> memory_limit(const CacheOptions& options, VisitFie
     fields(all);
     return all.bytes;
   };
-  const double share = static_cast<double>(options.memory) / static_cast<double>(rest() + 1);
+  const double share =
+      static_cast<double>(options.memory) / static_cast<double>(release_pages() + 1);
   const auto most = static_cast<uint64_t>(share * static_cast<double>(examples));
   return [=, read = std::make_shared<std::atomic<uint64_t>>(0)](uint64_t more) {
     if (read->fetch_add(more) + more < most) return;
     *read = 0;
-    rest();
+    release_pages();
   };
 }
 

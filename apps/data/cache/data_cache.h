@@ -104,7 +104,7 @@ struct CacheSource {
   std::string version;  // changes when the cache is out of date; empty if unknown
   uint64_t bytes = 0;   // the size of the input, which is compared with CacheOptions::from_bytes
   std::string title;    // shown in progress messages; empty for no messages
-  bool worked_out = false;  // derived from another data set, not read from files
+  bool is_derived = false;  // derived from another data set, not read from files
 };
 // For a data set that is read from `files`. `source` is what the user has specified, such as a
 // folder or a glob pattern, and identifies the cache. If it later matches other files, the same

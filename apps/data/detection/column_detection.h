@@ -42,7 +42,7 @@ class DetectedColumn {
   bool are_names() const;
   // Whether the values go beyond (pass) any scale of ratings, and so are probably counts: more than
   // 1 % of the lines have a number with a magnitude above 100.
-  bool pass_scale() const { return 100 * beyond_scale_ > lines_; }
+  bool exceeds_rating_scale() const { return 100 * beyond_scale_ > lines_; }
   // The value that all lines share, if there are at least 50 lines. Otherwise it is empty.
   std::string_view always() const;
   bool has(std::string_view value) const { return counts_.contains(value); }

@@ -48,9 +48,9 @@ TEST(ColumnLookTest, Classes_come_back_and_names_do_not) {
 }
 
 TEST(ColumnLookTest, Counts_pass_any_scale) {
-  EXPECT_TRUE(DetectedColumn(column({"1", "3", "2500"}), 0).pass_scale());
-  EXPECT_FALSE(DetectedColumn(column({"0", "57.5", "100"}), 0).pass_scale());
-  EXPECT_FALSE(DetectedColumn(column({"-9.8", "10"}), 0).pass_scale());
+  EXPECT_TRUE(DetectedColumn(column({"1", "3", "2500"}), 0).exceeds_rating_scale());
+  EXPECT_FALSE(DetectedColumn(column({"0", "57.5", "100"}), 0).exceeds_rating_scale());
+  EXPECT_FALSE(DetectedColumn(column({"-9.8", "10"}), 0).exceeds_rating_scale());
 }
 
 }  // namespace

@@ -210,7 +210,7 @@ class FirstLines {
     if (values.are_numbers() && !values.always().empty()) {
       why = std::string(kAlways) + std::string(values.always());
     } else if (!(ratings_.heading > 0 && is_called_rating()) &&
-               (values.pass_scale() || names_no_ratings(ratings_.names[2]))) {
+               (values.exceeds_rating_scale() || names_no_ratings(ratings_.names[2]))) {
       why = "does not look like ratings";
     }
     DetectedFormat format = found(why.empty() ? Holds::ratings : Holds::clicks, ratings_);
@@ -239,7 +239,7 @@ class FirstLines {
   }
   DetectedFormat behind_time() const {
     const bool rated = columns_.size() > 3 && columns_[3].are_numbers() &&
-                       !columns_[3].pass_scale() && columns_[3].always().empty();
+                       !columns_[3].exceeds_rating_scale() && columns_[3].always().empty();
     return with_places({1, 2, rated ? 3 : Columns::kNone});
   }
 

@@ -94,7 +94,7 @@ class TableReader {
   void plan(Chunks& file) {
     plan_ = plan_table(file.head(kTableHead), options_.columns, file.path(), options_.use);
     label_ = plan_.columns[plan_.label];
-    if (options_.before) keep_scales(*options_.before, plan_);
+    if (options_.before) reuse_encoding(*options_.before, plan_);
     for (const TableColumn& column : plan_.columns) {
       for (const Scale& scale : column.scales) {
         for (uint32_t f = 0; f < scale.features(); ++f) {

@@ -396,7 +396,7 @@ TablePlan planned_before(const ExamplesForm& form, const Dictionary& features, T
   return plan;
 }
 
-void keep_scales(const Dictionary& features, TablePlan& plan) {
+void reuse_encoding(const Dictionary& features, TablePlan& plan) {
   std::unordered_set<std::string_view> words;  // columns that had some
   for (uint32_t f = 0; f < features.size(); ++f) {
     const std::string_view name = features.name(f);

@@ -106,6 +106,6 @@ TablePlan planned_before(const ExamplesForm& form, const Dictionary& features, T
 
 // Makes `plan` use the knots of an earlier run. `features` has that run's feature names, which
 // contain the knots.
-void keep_scales(const Dictionary& features, TablePlan& plan);
+void reuse_encoding(const Dictionary& features, TablePlan& plan);
 
 }  // namespace hemiola

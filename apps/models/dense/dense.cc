@@ -109,7 +109,7 @@ DenseTask::DenseTask(const DenseData& images, const DenseOptions& options)
     : DenseTask(input_of(images, options), options) {}
 
 DenseTask::DenseTask(DenseInput input, const DenseOptions& options)
-    : options_(with_defaults(options, pace_)),
+    : options_(with_defaults(options, step_scaling_note_)),
       input_(std::move(input)),
       layers_(dense_layers(input_.shape, options.filters, options.hidden, input_.classes)),
       blocks_(std::min<size_t>(batches_of(input_.train->size(), options_),
@@ -175,8 +175,8 @@ LossSum DenseTask::train(const Work& work, Parameters& params) const {
   DenseNet net(layers_, kernels_for<DenseKernels>(), std::min<size_t>(options_.batch, end - begin));
   DenseRows rows(layers_, params);
   rows.prefetch(static_cast<uint32_t>((end - begin + options_.batch - 1) / options_.batch));
-  const bool in_place =
-      rows.plain() && step.kind == DenseStep::Kind::sgd && step.l2 == 0 && options_.clip == 0;
+  const bool in_place = rows.can_update_in_place() && step.kind == DenseStep::Kind::sgd &&
+                        step.l2 == 0 && options_.clip == 0;
   std::vector<uint8_t> batch(options_.batch);
   std::vector<bool> moved(layers_.size(), false);
   double loss = 0;

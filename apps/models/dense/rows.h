@@ -29,7 +29,7 @@ class DenseRows {
 
   // Whether each table is one array on this node whose rows need no locks, so that the matrix
   // product that computes a gradient may add it directly to the weights.
-  bool plain() const { return plain_; }
+  bool can_update_in_place() const { return plain_; }
 
   // Updates layer l by its gradient, which has a row for each weight row, with one float for each
   // output of the layer. `step` has the optimiser and its settings, such as the learning rate.

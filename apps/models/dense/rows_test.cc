@@ -29,8 +29,8 @@ TEST(DenseRows, Every_row_is_asked_for_when_it_is_not_here) {
   fetched.prefetch(7);
   EXPECT_EQ(here.prefetched(), 0u);
   EXPECT_EQ(elsewhere.prefetched(), 4u + 6);
-  EXPECT_TRUE(direct.plain());
-  EXPECT_FALSE(fetched.plain());
+  EXPECT_TRUE(direct.can_update_in_place());
+  EXPECT_FALSE(fetched.can_update_in_place());
   const auto one = direct.fetch(Access::write), other = fetched.fetch(Access::write);
   EXPECT_EQ(elsewhere.fetched(), 4u + 6);
   for (size_t l = 0; l < 2; ++l) {
@@ -49,7 +49,7 @@ TEST(DenseRows, Under_latches_no_thread_loses_the_change_of_another) {
   const auto work = [&] {
     LocalParameters params(tables);
     const DenseRows rows(layers, params);
-    EXPECT_FALSE(rows.plain());
+    EXPECT_FALSE(rows.can_update_in_place());
     start.arrive_and_wait();
     for (int s = 0; s < kSteps; ++s) {
       rows.update(0, gradient.data(), kernels_for<DenseKernels>(),

@@ -9,8 +9,9 @@ constexpr uint32_t kSampler = 0;
 
 }  // namespace
 
-KgeBatchCursor::KgeBatchCursor(const KgeCut& cut, const TripleSpans& train, const KgeShape& shape,
-                               const KgeOptions& options, const Work& work, Parameters& params)
+KgeBatchCursor::KgeBatchCursor(const KgeBlockLayout& cut, const TripleSpans& train,
+                               const KgeShape& shape, const KgeOptions& options, const Work& work,
+                               Parameters& params)
     : cut_(cut),
       shape_(shape),
       options_(options),

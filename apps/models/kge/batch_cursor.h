@@ -18,7 +18,7 @@ namespace hemiola {
 
 // How the training triples are divided into blocks, and those into batches. Block b begins at
 // position b * triples() of the epoch's shuffled order of the triples.
-struct KgeCut {
+struct KgeBlockLayout {
   uint64_t triples_in_all = 0;
   uint32_t batch = 0;  // the number of triples in a batch
   uint32_t batches_in_block = 0;
@@ -38,7 +38,7 @@ class KgeBatchCursor {
  public:
   // `work` names the epoch, the block and the worker's next block. `shape` has the sizes of the
   // model, and `params` gives access to its embedding rows.
-  KgeBatchCursor(const KgeCut& cut, const TripleSpans& train, const KgeShape& shape,
+  KgeBatchCursor(const KgeBlockLayout& cut, const TripleSpans& train, const KgeShape& shape,
                  const KgeOptions& options, const Work& work, Parameters& params);
   // Leaves the requests for the next block's negatives in Parameters::next_block_samples, where
   // that block's cursor finds them.
@@ -60,7 +60,7 @@ class KgeBatchCursor {
   void announce(uint32_t number, uint32_t distance);
   uint32_t draws(uint32_t triples) const;  // the number of negatives for so many triples
 
-  const KgeCut cut_;
+  const KgeBlockLayout cut_;
   const KgeShape& shape_;
   const KgeOptions& options_;
   const Work work_;

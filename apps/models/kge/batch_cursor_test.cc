@@ -39,7 +39,7 @@ class Notes : public LocalParameters {
 struct World {
   std::vector<uint32_t> heads, relations, tails;
   KgeOptions options;
-  KgeCut cut{1'030, 50, 4};
+  KgeBlockLayout cut{1'030, 50, 4};
   KgeShape shape{options, 200, 5};
   std::vector<TableSpec> specs{{"entities", 200, 2, 0, {}}, {"relations", 5, 2, 0, {}}};
   std::vector<SamplerSpec> samplers{{"negatives", kKgeEntities, Key{0}, 200, nullptr}};

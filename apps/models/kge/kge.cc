@@ -130,7 +130,7 @@ TableSpec table_of(const char* name, uint32_t rows, size_t values, const KgeOpti
 
 KgeTask::KgeTask(const KgeData& data, const KgeOptions& options)
     : data_(data),
-      options_(with_defaults(options, data.train.size(), pace_)),
+      options_(with_defaults(options, data.train.size(), step_scaling_note_)),
       kernels_(kernels_for<KgeKernels>()) {
   check_data(data);
   check_options(options_);
@@ -221,7 +221,7 @@ uint64_t KgeTask::steps_until(const Work& work, uint32_t batch) const {
   return blocks * options_.block + uint64_t{batch + 1} * workers;
 }
 
-KgeCut KgeTask::cut() const { return {data_.train.size(), options_.batch, options_.block}; }
+KgeBlockLayout KgeTask::cut() const { return {data_.train.size(), options_.batch, options_.block}; }
 
 BlockPlan KgeTask::plan(uint32_t) const {
   BlockPlan plan;

@@ -33,10 +33,10 @@
 
 namespace hemiola {
 
-class KgeFilter;    // the known true answers of questions
-struct KgeCut;      // how an epoch is divided into blocks and batches
-struct KgeKernels;  // the vectorised inner loops
-struct KgeShape;    // the sizes of the embeddings, and how they are scored
+class KgeFilter;        // the known true answers of questions
+struct KgeBlockLayout;  // how an epoch is divided into blocks and batches
+struct KgeKernels;      // the vectorised inner loops
+struct KgeShape;        // the sizes of the embeddings, and how they are scored
 
 // Triple i is (head[i], relation[i], tail[i]).
 struct TripleSpans {
@@ -146,7 +146,7 @@ class KgeTask : public Task {
   std::vector<Metric> metrics(std::span<const double> sums) const override;
 
  private:
-  KgeCut cut() const;
+  KgeBlockLayout cut() const;
   // How often each row of a table is in a training triple, plus `initial`.
   std::vector<float> uses_of_rows(TableId table, float initial = 0) const;
   // How many steps all workers together have taken when this worker ends a batch of its block.

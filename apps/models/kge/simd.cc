@@ -37,7 +37,8 @@ struct PowerPart {
   template <size_t W>
   HEMIOLA_INLINE void run(size_t i) {
     const Floats<W> value = load<W>(x + i), none{};
-    const Floats<W> e = value > 0.5f * kKgeNoScore ? power<W>(temperature * value - most) : none;
+    const Floats<W> e =
+        value > 0.5f * kKgeNoScore ? exponential<W>(temperature * value - most) : none;
     store<W>(x + i, e);
     total.add<W>(e);
   }
@@ -100,7 +101,7 @@ struct WeightPart {
   template <size_t W>
   HEMIOLA_INLINE void run(size_t i) {
     const Floats<W> value = load<W>(scores + i), none{};
-    total.add<W>(value > 0.5f * kKgeNoScore ? power<W>(temperature * value - most) : none);
+    total.add<W>(value > 0.5f * kKgeNoScore ? exponential<W>(temperature * value - most) : none);
   }
 };
 
@@ -113,7 +114,7 @@ struct AdversarialPart {
   HEMIOLA_INLINE void run(size_t i) {
     const Floats<W> value = load<W>(scores + i), none{};
     const Floats<W> weight =
-        value > 0.5f * kKgeNoScore ? share * power<W>(temperature * value - most) : none;
+        value > 0.5f * kKgeNoScore ? share * exponential<W>(temperature * value - most) : none;
     const Softplus<W> loss(value + margin);
     store<W>(scores + i, weight * loss.slope);
     total.add<W>(weight * loss.value);

@@ -43,7 +43,7 @@ class LassoModel final : public Model {
     const SparseExamples& train = from.set->train;
     train.label.check(0, train.rows());
     FeatureColumns columns;
-    read_cached(shape.cache, from.worked_out("columns"), run, columns,
+    read_cached(shape.cache, from.derived_source("columns"), run, columns,
                 [&](FeatureColumns& into, const Runner& r) { into.fill(train, r); });
     auto facts = from.facts;
     facts.erase("mean");  // it is in the bias

@@ -71,7 +71,7 @@ void LdaCounts::change_topics(uint64_t begin, std::span<const uint16_t> from,
 
 std::vector<double> LdaCounts::totals() {
   std::vector<double> totals(layout_.topics());
-  for (const float* row : rows(LdaLayout::kTotals, 0, layout_.total_rows(), Access::read)) {
+  for (const float* row : rows(LdaLayout::kTotals, 0, layout_.totals_row_count(), Access::read)) {
     copy(LdaLayout::kTotals, row, floats_);
     for (size_t k = 0; k < totals.size(); ++k) totals[k] += floats_[k];
   }
@@ -126,7 +126,7 @@ void LdaCounts::prefetch(std::span<const uint32_t> words, uint32_t step) {
   if (params_.direct(LdaLayout::kWords)) return;
   params_.prefetch(LdaLayout::kWords, keys_of(words, false), step, step + 1);
   params_.prefetch(LdaLayout::kRare, keys_of(words, true), step, step + 1);
-  params_.prefetch(LdaLayout::kTotals, keys_between(0, layout_.total_rows()), step, step + 1);
+  params_.prefetch(LdaLayout::kTotals, keys_between(0, layout_.totals_row_count()), step, step + 1);
 }
 
 std::vector<float*> LdaCounts::rows_of(std::span<const uint32_t> words, Access access) {

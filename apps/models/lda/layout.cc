@@ -92,7 +92,7 @@ std::vector<TableSpec> LdaLayout::tables() const {
       static_cast<uint32_t>((digits_.floats(tokens_) + kTokenRow - 1) / kTokenRow);
   return {{"words", words(), topics_, 0, {}},
           {"priors", 1, topics_ + 1 + LdaEvidence::length(topics_), topics_ + 1, {}},
-          {"totals", total_rows(), topics_, 0, {}},
+          {"totals", totals_row_count(), topics_, 0, {}},
           {"rare", rare_rows_, rare_length_, 0, {}},
           {"tokens", token_rows, kTokenRow, 0, {}}};
 }

@@ -69,7 +69,7 @@ class LdaLayout {
   uint32_t topics() const { return topics_; }
   uint64_t tokens() const { return tokens_; }
   // The number of rows of the table `totals`.
-  uint32_t total_rows() const { return static_cast<uint32_t>(tokens_ / kTotalled + 1); }
+  uint32_t totals_row_count() const { return static_cast<uint32_t>(tokens_ / kTotalled + 1); }
   const TopicDigits& digits() const { return digits_; }
 
   uint32_t words() const { return static_cast<uint32_t>(words_.size()); }

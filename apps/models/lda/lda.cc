@@ -37,7 +37,7 @@ class LdaSweep {
         __builtin_prefetch(&layout_.word(block_.words[at + 1]));
         const auto next = block_.tokens_of(at + 1);
         for (size_t t = 0; t < std::min(next.size(), LdaSampler::kAhead); ++t)
-          sampler_.expect(next[t]);
+          sampler_.prefetch(next[t]);
       }
       layout_.is_rare(block_.words[at]) ? rare_word(at, rows[i]) : common_word(at, rows[i]);
     }

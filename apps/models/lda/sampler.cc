@@ -99,7 +99,7 @@ inline uint32_t LdaSampler::draw_dense(const float* document, uint32_t old) {
 void LdaSampler::sample_dense(std::span<const LdaToken> tokens) {
   weigh_all();
   for (size_t i = 0; i < tokens.size(); ++i) {
-    if (i + kAhead < tokens.size()) expect(tokens[i + kAhead]);
+    if (i + kAhead < tokens.size()) prefetch(tokens[i + kAhead]);
     float* document = counts_of(tokens[i]);
     uint16_t& topic = topics_[tokens[i].place];
     count(document, topic, -1);
@@ -156,7 +156,7 @@ void LdaSampler::sample_sparse(std::span<const LdaToken> tokens) {
     list(list_[entry]);
   }
   for (size_t i = 0; i < tokens.size(); ++i) {
-    if (i + kAhead < tokens.size()) expect(tokens[i + kAhead]);
+    if (i + kAhead < tokens.size()) prefetch(tokens[i + kAhead]);
     float* document = counts_of(tokens[i]);
     uint16_t& topic = topics_[tokens[i].place];
     HEMIOLA_CHECK(word_[topic] > 0);

@@ -55,10 +55,10 @@ class LdaSampler {
   void sample(std::span<const LdaToken> tokens, Way way = Way::fastest);
   // The likelihood of this token of the current word, given all other tokens.
   double likelihood(LdaToken token);
-  // expect() prefetches what a token needs into the CPU cache. sample() does so for all but its
+  // prefetch() prefetches what a token needs into the CPU cache. sample() does so for all but its
   // first kAhead tokens.
   static constexpr size_t kAhead = 4;
-  [[gnu::always_inline]] void expect(LdaToken token) {
+  [[gnu::always_inline]] void prefetch(LdaToken token) {
     __builtin_prefetch(&topics_[token.place]);
     for (size_t k = 0; stride_ <= 256 && k < stride_; k += 16)
       __builtin_prefetch(counts_of(token) + k);

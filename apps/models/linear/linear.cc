@@ -91,7 +91,7 @@ void count(const LinearData& data, const LinearOptions& options, LinearCounts& c
 LinearTask::LinearTask(const LinearData& data, const LinearOptions& options,
                        const LinearCounts& counts)
     : WeightsTask(data.features),
-      options_(with_defaults(options, data.train.rows(), pace_)),
+      options_(with_defaults(options, data.train.rows(), step_scaling_note_)),
       data_(data),
       blocks_(data.train.rows(), run_for(data.train.rows(), options_.block_examples),
               data.train.rows() / options_.block_examples),
@@ -119,7 +119,7 @@ LinearTask::LinearTask(const LinearData& data, const LinearOptions& options)
 
 std::vector<TableSpec> LinearTask::tables() const {
   const float squares =
-      kFirstSquares * data_.unit * data_.unit * first_squares(options_.parallelism);
+      kFirstSquares * data_.unit * data_.unit * adagrad_initial_sum_factor(options_.parallelism);
   return {weights_table(1, options_.optimizer == Optimizer::adagrad, squares)};
 }
 

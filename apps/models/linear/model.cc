@@ -97,7 +97,7 @@ class LinearModel final : public Model {
     examples.facts = from.facts;
     examples.form = loaded->form;
     LinearCounts counts;
-    read_cached(shape.cache, from.worked_out("uses"), run, counts,
+    read_cached(shape.cache, from.derived_source("uses"), run, counts,
                 [&](LinearCounts& into, const Runner&) { count(examples, options, into); });
     LoadedTask task = from.with(std::make_unique<LinearTask>(examples, options, counts));
     task.was_read = memory_limit(

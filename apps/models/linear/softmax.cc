@@ -96,7 +96,7 @@ SoftmaxTask::SoftmaxTask(ExampleRows train, ExampleRows test, const LinearOption
   compute_feature_statistics();
   if (options_.rate == 0) options_.rate = 5 / std::sqrt(in_example_);
   if (options_.batch == 0) options_.batch = kSoftmaxBatch;
-  pace_ = apply_step_scaling(
+  step_scaling_note_ = apply_step_scaling(
       options_, step_scaling_for_rows(options_.parallelism, options_.batch, true, train_.rows()));
 }
 
@@ -142,7 +142,8 @@ void SoftmaxTask::compute_feature_statistics() {
 
 std::vector<TableSpec> SoftmaxTask::tables() const {
   const auto outputs = static_cast<uint32_t>(form_.columns());
-  return {weights_table(outputs, /*adagrad=*/true, first_squares(options_.parallelism))};
+  return {
+      weights_table(outputs, /*adagrad=*/true, adagrad_initial_sum_factor(options_.parallelism))};
 }
 
 MergePlan SoftmaxTask::merge_plan() const {

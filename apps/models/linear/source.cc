@@ -57,7 +57,7 @@ void fill_missing(NamedExamples& all) {
 
 }  // namespace
 
-CacheSource LoadedExamples::worked_out(const std::string& name) const {
+CacheSource LoadedExamples::derived_source(const std::string& name) const {
   return cache_source_of_set(name, digest,
                              from_file ? set->train.nonzeros() * sizeof(uint32_t) : 0);
 }

@@ -26,7 +26,7 @@ struct LoadedExamples {
 
   // Returns the key under which something that is computed from the training set, and is called
   // `name`, is stored in the disk cache of parsed data.
-  CacheSource worked_out(const std::string& name) const;
+  CacheSource derived_source(const std::string& name) const;
   // Combines these examples with their task, the model that trains on them (models/task.h).
   // REQUIRES: the task's first parameter table has a row for each feature, then one for the bias.
   LoadedTask with(std::unique_ptr<const Task> task) const;

@@ -147,7 +147,7 @@ void cut_test_for(const MfData& data, const MfOptions& options, MfCut& cut) {
 }
 
 MfTask::MfTask(const MfData& data, const MfOptions& options, MfCut cut, MfCut test)
-    : options_(with_defaults(options, data.train.size(), pace_)),
+    : options_(with_defaults(options, data.train.size(), step_scaling_note_)),
       cut_(std::move(cut)),
       test_cut_(std::move(test)),
       items_stay_(items_stay(data, options)),
@@ -246,7 +246,7 @@ MfStep MfTask::step_for(float rate) const {
   step.biases = options_.biases;
   step.adagrad = options_.optimizer == Optimizer::adagrad;
   step.rate = rate;
-  step.first = first_squares(options_.parallelism);
+  step.first = adagrad_initial_sum_factor(options_.parallelism);
   step.l2 = options_.l2;
   step.bias_l2 = options_.bias_l2;
   step.mean = scale_.mean;

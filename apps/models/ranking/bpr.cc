@@ -89,7 +89,7 @@ LossSum BprTask::train(const Work& work, Parameters& params) const {
   std::vector<float> room, scores(n);
   const RankingKernels& kernels = kernels_for<RankingKernels>();
   const RankingStep step{options_.factors, options_.rate, options_.l2,
-                         first_squares(options_.parallelism)};
+                         adagrad_initial_sum_factor(options_.parallelism)};
   Latches& latches = params.latches(kFactors);
   for (size_t s = 0; s < draws.size(); ++s) {
     const size_t batch = take(s);

@@ -87,7 +87,7 @@ RankingTask::RankingTask(Clicks clicks, std::optional<Clicks> tested, const Rank
   for (uint32_t user = 0; user < users_; ++user) {
     for (const uint32_t item : clicks_.of(user)) offered_[item] = true;
   }
-  pace_ = apply_step_scaling(
+  step_scaling_note_ = apply_step_scaling(
       options_, step_scaling_for_rows(options_.parallelism, options_.batch, true, clicks_.size()));
   // Enough blocks that workers share them evenly, with 16 steps in each where the data allow it.
   const size_t blocks = std::max<size_t>(64, clicks_.size() / (size_t{16} * options_.batch));

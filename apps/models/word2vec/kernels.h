@@ -49,7 +49,8 @@ struct Word2VecKernels {
 
   // Applies one of those factors. It updates the output row y, and adds to `change` the update that
   // the caller has to apply to x: change += gain * y, then y += gain * x.
-  void (*trade)(float* y, const float* x, float* change, float gain, size_t dim) = nullptr;
+  void (*update_output_row)(float* y, const float* x, float* change, float gain,
+                            size_t dim) = nullptr;
 
   // products[j] = x.y_j for the n rows y_j = ys + j * stride.
   void (*dots)(const float* x, const float* ys, size_t stride, size_t n, size_t dim,

@@ -152,12 +152,13 @@ TEST(Word2VecKernels, A_trade_gives_each_row_its_share_of_the_other_as_it_was) {
       for (float& v : *values) v = static_cast<float>(random.uniform(-1, 1));
     }
     auto right_y = y, right_change = change;
-    Word2VecKernels::plain.trade(right_y.data(), x.data(), right_change.data(), 0.3f, dim);
+    Word2VecKernels::plain.update_output_row(right_y.data(), x.data(), right_change.data(), 0.3f,
+                                             dim);
     EXPECT_NEAR(right_y[dim - 1], y[dim - 1] + 0.3f * x[dim - 1], 1e-6);
     EXPECT_NEAR(right_change[dim - 1], change[dim - 1] + 0.3f * y[dim - 1], 1e-6);
     for (const Word2VecKernels* kernels : test::all_kernels<Word2VecKernels>()) {
       auto new_y = y, new_change = change;
-      kernels->trade(new_y.data(), x.data(), new_change.data(), 0.3f, dim);
+      kernels->update_output_row(new_y.data(), x.data(), new_change.data(), 0.3f, dim);
       for (size_t c = 0; c < dim; ++c) {
         EXPECT_NEAR(new_y[c], right_y[c], 1e-6);
         EXPECT_NEAR(new_change[c], right_change[c], 1e-6);

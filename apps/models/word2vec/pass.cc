@@ -165,7 +165,7 @@ double Word2VecPass::train_latched(const Word2VecGroups& groups, const RowPlaces
       change_.assign(step.dim, 0);
       for (size_t j = 0; j < groups.width; ++j) {
         LatchGuard guard(output_latches, y[j]);
-        kernels_.trade(y[j], before_.data(), change_.data(), gains[j], step.dim);
+        kernels_.update_output_row(y[j], before_.data(), change_.data(), gains[j], step.dim);
       }
       LatchGuard guard(input_latches, x);
       v.add(x, change_.data(), step.dim);

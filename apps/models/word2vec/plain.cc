@@ -57,7 +57,7 @@ double train(const Word2VecGroups& groups, const RowPlaces& input, const RowPlac
   return loss;
 }
 
-void trade(float* y, const float* x, float* change, float gain, size_t dim) {
+void update_output_row(float* y, const float* x, float* change, float gain, size_t dim) {
   for (size_t c = 0; c < dim; ++c) {
     change[c] += gain * y[c];
     y[c] += gain * x[c];
@@ -71,7 +71,7 @@ void dots(const float* x, const float* ys, size_t stride, size_t n, size_t dim, 
   }
 }
 
-constexpr Word2VecKernels kKernels = {train, gains_of, trade, dots};
+constexpr Word2VecKernels kKernels = {train, gains_of, update_output_row, dots};
 
 }  // namespace
 

@@ -260,7 +260,7 @@ struct Trade {
   }
 };
 
-void trade(float* y, const float* x, float* change, float gain, size_t dim) {
+void update_output_row(float* y, const float* x, float* change, float gain, size_t dim) {
   Trade part{y, x, change, gain};
   sweep<kWidth>(dim, 0, part);
 }
@@ -279,7 +279,7 @@ void dots(const float* x, const float* ys, size_t stride, size_t n, size_t dim, 
   }
 }
 
-constexpr Word2VecKernels kKernels = {train, gains_of, trade, dots};
+constexpr Word2VecKernels kKernels = {train, gains_of, update_output_row, dots};
 
 }  // namespace
 

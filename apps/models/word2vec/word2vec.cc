@@ -82,7 +82,7 @@ double subsample_for(const Word2VecOptions& o, size_t tokens) {
 }  // namespace
 
 Word2VecTask::Word2VecTask(const Word2VecData& data, const Word2VecOptions& options)
-    : options_(with_defaults(options, checked(data, options).tokens.size(), pace_)),
+    : options_(with_defaults(options, checked(data, options).tokens.size(), step_scaling_note_)),
       windows_(data.tokens, data.sentence_ends, data.counts,
                subsample_for(options, data.tokens.size()), options.window, options.seed),
       evaluation_(data.questions, kInput, options.dim, static_cast<uint32_t>(data.counts.size()),

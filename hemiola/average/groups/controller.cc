@@ -70,7 +70,7 @@ void GroupController::on_ready(MemberState& member, const GroupMessage& message,
   }
   member.released.reset();
   pass_ = std::max(pass_, tail.pass);
-  try_close(now);
+  try_begin_round(now);
   if (member.ready && settings_.patience.ns > 0) alarm_ = now + settings_.patience;
 }
 
@@ -95,7 +95,7 @@ GroupState GroupController::state(Instant now) const {
   return s;
 }
 
-void GroupController::try_close(Instant now) {
+void GroupController::try_begin_round(Instant now) {
   if (open_round_ || frozen_) return;
   CloseDecision decision = decide_close(state(now));
   if (!decision.close) return;
@@ -163,7 +163,7 @@ void GroupController::end_round(Instant now) {
     run_trade();
   }
   if (settings_.trade_every > 0 && ++rounds_ >= settings_.trade_every) propose();
-  try_close(now);
+  try_begin_round(now);
 }
 
 void GroupController::freeze() {

@@ -69,7 +69,7 @@ class GroupController {
   // Declines a proposed trade. Also used for proposals that were made before the workers were last
   // assigned to new groups, so that the other group does not wait for ever.
   static void decline(GroupSender& sender, const GroupHead& proposal);
-  void on_timer(Instant now) { try_close(now); }
+  void on_timer(Instant now) { try_begin_round(now); }
 
   // Starts no further rounds or trades. Once nothing is in flight, is_drained() stays true.
   void freeze();
@@ -132,7 +132,7 @@ class GroupController {
   GroupState state(Instant now) const;
   // Begins a round if the group need not wait for further members. "Close" here means to fix the
   // set of participants, and is unrelated to the message `close`.
-  void try_close(Instant now);
+  void try_begin_round(Instant now);
   void begin_round();
   void end_round(Instant now);
 

@@ -97,7 +97,7 @@ void GroupController::on_proposal(const GroupMessage& message, Instant now) {
   if (!all_idle) return decline(sender_, message.head);
   asked.stage = TradeStage::wanted;
   trade_ = std::move(asked);
-  try_close(now);
+  try_begin_round(now);
 }
 
 // Both controllers know the owners of both groups; the members do the rest.

@@ -36,14 +36,14 @@ float DelayRule::weight(uint32_t delay, double expected) const {
     case Kind::adaptive:
       return static_cast<float>(std::min(1.0, std::max(expected, 1.0) / std::max(delay, 1u)));
     case Kind::drop:
-      return delay > oldest ? 0 : 1;
+      return delay > max_delay ? 0 : 1;
     default:
       return 1;
   }
 }
 
 std::string DelayRule::name() const {
-  if (kind == Kind::drop) return fmt::format("drop({})", oldest);
+  if (kind == Kind::drop) return fmt::format("drop({})", max_delay);
   return kind == Kind::adaptive ? "adaptive" : "fixed";
 }
 
@@ -52,9 +52,9 @@ DelayRule parse_delay(std::string_view text) {
   if (text == "adaptive") return {DelayRule::Kind::adaptive, 0};
   constexpr std::string_view kDrop = "drop(";
   if (text.starts_with(kDrop) && text.ends_with(')')) {
-    const auto oldest = text.substr(kDrop.size(), text.size() - kDrop.size() - 1);
+    const auto argument = text.substr(kDrop.size(), text.size() - kDrop.size() - 1);
     DelayRule rule{DelayRule::Kind::drop, 0};
-    if (parse_all(oldest, rule.oldest) && rule.oldest > 0) return rule;
+    if (parse_all(argument, rule.max_delay) && rule.max_delay > 0) return rule;
   }
   throw Error("train.delay = \"" + std::string(text) +
               "\" is none of fixed, adaptive and drop(R), where steps with a delay above R " +

@@ -27,7 +27,7 @@ struct DelayRule {
   enum class Kind : uint8_t { fixed, adaptive, drop };
 
   Kind kind = Kind::fixed;
-  uint32_t oldest = 0;  // R of drop(R): a step with a longer delay is thrown away
+  uint32_t max_delay = 0;  // R of drop(R): a step with a longer delay is thrown away
 
   // The weight, from 0 to 1, of a step with this delay. `expected` is the delay that a step has if
   // all workers are equally fast.

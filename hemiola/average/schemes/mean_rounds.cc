@@ -96,7 +96,7 @@ void MeanRounds::gather(std::span<const WorkerId> parts) {
 }
 
 void MeanRounds::end_round(Outbox& out) {
-  if (!reference_.empty()) step_outside(part_);
+  if (!reference_.empty()) apply_outer_optimizer(part_);
   for (const WorkerId w : replica_group_.local()) {
     steps(w) = 0;
     const auto values = replica_group_.values(w);
@@ -109,7 +109,7 @@ void MeanRounds::end_round(Outbox& out) {
 }
 
 // Turns the mean change into the next model.
-void MeanRounds::step_outside(std::span<float> change) {
+void MeanRounds::apply_outer_optimizer(std::span<float> change) {
   const auto rate = static_cast<float>(replica_group_.options().outer_rate);
   const auto keep = static_cast<float>(replica_group_.options().outer_momentum);
   for (size_t i = 0; i < change.size(); ++i) {

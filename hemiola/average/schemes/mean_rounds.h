@@ -57,7 +57,7 @@ class MeanRounds final : public Strategy {
   void gather(std::span<const WorkerId> parts);
   void end_round(Outbox& out);
   // Applies the outer optimiser to the mean change.
-  void step_outside(std::span<float> change);
+  void apply_outer_optimizer(std::span<float> change);
 
   std::unique_ptr<const Codec> codec_;  // nullptr: none
   Reduction reduction_;

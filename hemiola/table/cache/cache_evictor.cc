@@ -27,13 +27,13 @@ CacheEvictor::CacheEvictor(Context& context, NodeTable& table, RowCache& cache,
 void CacheEvictor::keep_for(uint32_t slot, int64_t clocks) {
   constexpr int64_t kLongest = 64;  // the queue of reviews must not grow without limit
   const int64_t until = ticks_ + std::min(clocks, kLongest) * ticks_per_clock_;
-  if (table_.policy.lifetime_of_temporary() > 0 && until > cache_.entry(slot).keep_until) {
+  if (table_.policy.lifetime_of_temporary() > 0 && until > cache_.entry(slot).next_review) {
     schedule(slot, until);
   }
 }
 
 void CacheEvictor::schedule(uint32_t slot, int64_t tick) {
-  cache_.entry(slot).keep_until = tick;
+  cache_.entry(slot).next_review = tick;
   std::vector<uint32_t>& slots = reviews_[tick];
   slots.push_back(slot);
   // A program that pulls without ticking reuses the same slots again and again.
@@ -53,7 +53,7 @@ bool CacheEvictor::is_useless(const CacheEntry& copy) const {
   if (table_.options.sabotage == Sabotage::never_released && copy.is_subscribed()) return false;
   if (copy.state != CopyKind::subscribed) {
     if (copy.subscribing) return table_.policy.follows_intents() && !wanted_.is_wanted(copy.key);
-    return table_.policy.lifetime_of_temporary() > 0 && copy.keep_until <= ticks_;
+    return table_.policy.lifetime_of_temporary() > 0 && copy.next_review <= ticks_;
   }
   if (table_.policy.follows_intents()) return !wanted_.is_wanted(copy.key);
   // A copy that was read without an intent stays, because its next reader would have to wait.
@@ -69,7 +69,7 @@ void CacheEvictor::review(uint32_t slot) {
   // Without a bound nothing else would ever make a copy that is always in use be fetched again.
   if (copy.state == CopyKind::temporary && !table_.options.staleness.bounded())
     copy.state = CopyKind::invalid;
-  if (copy.keep_until != ticks_ + 1) schedule(slot, ticks_ + 1);
+  if (copy.next_review != ticks_ + 1) schedule(slot, ticks_ + 1);
 }
 
 void CacheEvictor::count_refresh(uint32_t slot) {

@@ -16,7 +16,7 @@ constexpr double kFewestUses = 4;
 }  // namespace
 
 HotRows::HotRows(uint32_t wanted, size_t limit)
-    : by_threshold_(wanted == Placement::kCounted),
+    : by_threshold_(wanted == Placement::kByThreshold),
       most_(std::min(by_threshold_ ? kMostByThreshold : wanted, limit)) {}
 
 void HotRows::count(std::span<const Key> keys) {

@@ -18,7 +18,7 @@ namespace hemiola::table {
 class HotRows {
  public:
   // `wanted` is the number of hot rows, and the most used ones are chosen. If it has the special
-  // value Placement::kCounted (0), all rows whose use exceeds a threshold (kHotShare) are hot
+  // value Placement::kByThreshold (0), all rows whose use exceeds a threshold (kHotShare) are hot
   // instead. There are never more than `limit`.
   HotRows(uint32_t wanted, size_t limit);
 

@@ -19,7 +19,7 @@ void count_clocks(HotRows& rows, uint64_t first, int clocks, Random& random) {
 }
 
 TEST(HotRows, Finds_the_frequent_rows_among_many_rare_ones_and_follows_a_change) {
-  for (const uint32_t wanted : {Placement::kCounted, 5U}) {
+  for (const uint32_t wanted : {Placement::kByThreshold, 5U}) {
     HotRows rows(wanted, 1000);
     Random random(1);
     count_clocks(rows, 0, 100, random);

@@ -41,7 +41,7 @@ struct alignas(16) CacheEntry {
   // Locates this node's last update of the row since the entry was made, in the log of its pushes.
   RecordRef last_push;
   // When CacheEvictor next checks whether to drop the copy, in steps of all workers of the node.
-  int64_t keep_until = 0;
+  int64_t next_review = 0;
   Clock complete;   // the copy contains all updates of earlier clocks
   Clock requested;  // the highest `complete` that an unanswered request has asked for
   NodeId owner;

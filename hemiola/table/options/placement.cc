@@ -36,7 +36,7 @@ std::string Placement::name() const {
     case Kind::replicate:
       return counted("replicate", kAll);
     case Kind::nups:
-      return counted("nups", kCounted);
+      return counted("nups", kByThreshold);
     case Kind::intent:
       return "intent";
     case Kind::rotate:

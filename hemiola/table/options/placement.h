@@ -32,13 +32,13 @@ struct Placement {
   enum class Kind : uint8_t { fixed, relocate, replicate, nups, intent, rotate };
   // Special values of `hot`.
   static constexpr uint32_t kAll = UINT32_MAX;
-  static constexpr uint32_t kCounted = 0;
+  static constexpr uint32_t kByThreshold = 0;
 
   Kind kind = Kind::fixed;
   // For `replicate` and `nups`: how many of its most used rows each node keeps copies of. With kAll
-  // it keeps all rows. With kCounted it counts its accesses, and keeps the rows that are used far
-  // more often than the others.
-  uint32_t hot = kCounted;
+  // it keeps all rows. With kByThreshold it counts its accesses, and keeps the rows that are used
+  // far more often than the others.
+  uint32_t hot = kByThreshold;
 
   // Rows may move to the nodes that use them.
   bool moves() const { return adapts() && kind != Kind::replicate; }

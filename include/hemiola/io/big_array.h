@@ -42,7 +42,7 @@ class BigBytes {
   // it is first copied into memory.
   static BigBytes mapped(const std::string& path, uint64_t size);
   bool is_mapped() const { return mapped_ && file_ < 0; }
-  // Sets the checksums, one for each page of the file (page_sums.h), against which fits() and
+  // Sets the checksums, one for each page of the file (page_sums.h), against which verify() and
   // check() verify a mapped file.
   void expect(std::vector<uint32_t> sums);
 
@@ -59,17 +59,17 @@ class BigBytes {
   void save(const std::string& path);
   // Releases the resident pages of a mapped file. Other threads may keep reading, which loads the
   // pages again.
-  void rest() const;
+  void release_pages() const;
   // Turns off the operating system's read-ahead, which often loads megabytes around an accessed
   // byte. Call this before random access, and then call fetch() for each range.
   void disable_read_ahead() const;
   // Starts loading these bytes from disk without waiting for them.
   void fetch(size_t begin, size_t end) const;
   // Returns false if a page in this range does not match its checksum.
-  bool fits(size_t begin, size_t end) const {
-    return !sums_ || begin == end || sums_->fit({data_, size_}, begin, end);
+  bool verify(size_t begin, size_t end) const {
+    return !sums_ || begin == end || sums_->verify({data_, size_}, begin, end);
   }
-  // Call this before reading a range that fits() has not verified. If the range is damaged, it
+  // Call this before reading a range that verify() has not verified. If the range is damaged, it
   // deletes the file, so that the program rebuilds it when it is next started, and throws
   // DiskError.
   void check(size_t begin, size_t end) const;

@@ -24,7 +24,7 @@ class PageSums {
 
   // Whether the pages that contain the range [begin, end) of `bytes`, the whole content, match
   // their checksums. An intact page is verified only once. Thread-safe.
-  bool fit(std::span<const std::byte> bytes, size_t begin, size_t end);
+  bool verify(std::span<const std::byte> bytes, size_t begin, size_t end);
 
  private:
   const std::vector<uint32_t> sums_;

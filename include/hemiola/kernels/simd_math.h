@@ -94,7 +94,7 @@ HEMIOLA_INLINE Floats<W> root(Floats<W> x) {
 
 // e^x for x <= 88; 0 below -87, so that no result is a denormal number.
 template <size_t W>
-HEMIOLA_INLINE Floats<W> power(Floats<W> x) {
+HEMIOLA_INLINE Floats<W> exponential(Floats<W> x) {
   constexpr float kShift = 12582912.f;  // adding it rounds to an integer, held in the low bits
   const auto tiny = x < -87.0f;
   const Floats<W> zero{};
@@ -119,7 +119,7 @@ struct Softplus {
   Floats<W> value, slope;
 
   HEMIOLA_INLINE explicit Softplus(Floats<W> x) {
-    const Floats<W> e = power<W>(-magnitude<W>(x));
+    const Floats<W> e = exponential<W>(-magnitude<W>(x));
     const Floats<W> zero{};
     const Floats<W> over = 1.f / (1.f + e);
     slope = x < zero ? e * over : over;

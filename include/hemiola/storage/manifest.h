@@ -141,7 +141,7 @@ struct Manifest {
   }
   // The number of blocks (parts of the training data) that were already *done* in the unfinished
   // epoch when the checkpoint was taken.
-  size_t unfinished_blocks() const;
+  size_t blocks_done_in_epoch() const;
   uint32_t epoch() const { return static_cast<uint32_t>(epochs.size()); }
 };
 

@@ -16,10 +16,10 @@ namespace hemiola {
 // may be of any kind.
 void check_run_folder(const std::string& folder);
 
-// Extracts the run's *mark*, a random id that tells runs apart (run_folder.h), from the content of
+// Extracts the run's id, a random text that tells runs apart (run_folder.h), from the content of
 // the file `lock`, which a run keeps locked in its folder. `path` is for the error message. Returns
 // an empty string if the file is empty, and throws Error if it was not written by a run.
-std::string mark_in(const std::string& lock_text, const std::string& path);
+std::string run_id_in(const std::string& lock_text, const std::string& path);
 
 // Saves `text`, the job's settings, as `job.toml` in the run's folder. This is for a run that the
 // user has started by naming only a data file, and not a file of settings. Returns false, and

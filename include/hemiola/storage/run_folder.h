@@ -8,9 +8,9 @@
 //   runs/NAME/sim/3/    the third run of the job on a simulated cluster
 //
 // Every process of a run holds a shared lock on the file `lock` in the folder for as long as it
-// lives. The file contains the run's mark, a random id of eight hexadecimal digits. Machines
-// without a common file system may have different runs under the same number, and the mark tells
-// these apart.
+// lives. The file contains the run's id, which consists of eight random hexadecimal digits.
+// Machines without a common file system may have different runs under the same number, and the run
+// id tells these apart.
 #pragma once
 
 #include <cstdint>
@@ -32,10 +32,10 @@ class RunFolder {
   static RunFolder begin(const std::string& folder);
   // Continues the run in `folder`, which no other process may be using.
   static RunFolder resume(const std::string& folder);
-  // Joins the run with this mark, which another process has begun. If this machine has a different
-  // run in `folder`, the next free number is used instead; if the folder's name is not a number,
-  // this is an error.
-  static RunFolder join(const std::string& folder, const std::string& mark);
+  // Joins the run with this run id, which another process has begun. If this machine has a
+  // different run in `folder`, the next free number is used instead; if the folder's name is not a
+  // number, this is an error.
+  static RunFolder join(const std::string& folder, const std::string& run_id);
   // Deletes a run that is not running, including its checkpoints if they are stored elsewhere.
   // Files that the run has not written are kept.
   static void remove(const std::string& folder);
@@ -46,7 +46,7 @@ class RunFolder {
   RunFolder& operator=(RunFolder&&) = delete;
 
   const std::string& path() const { return path_; }
-  const std::string& mark() const { return mark_; }
+  const std::string& run_id() const { return run_id_; }
 
  private:
   explicit RunFolder(std::string path);
@@ -54,10 +54,10 @@ class RunFolder {
   // Creates the folder if necessary, and locks it exclusively. Returns false if other processes
   // hold the lock; with `wait` this process then shares it with them.
   bool open(bool wait);
-  // Writes the mark into the lock file, and makes this process's lock a shared one.
-  void write_mark_and_share(const std::string& mark);
+  // Writes the run id into the lock file, and makes this process's lock a shared one.
+  void write_id_and_share(const std::string& run_id);
 
-  std::string path_, mark_;
+  std::string path_, run_id_;
   int lock_ = -1;
   bool created_ = false;               // this process has created the folder
   std::set<std::string> preexisting_;  // files that existed before the run and must be kept
