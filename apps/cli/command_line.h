@@ -59,9 +59,9 @@ struct Command {
   std::string model;
   bool all_options = false;            // for Verb::options: also the uncommon settings
   std::vector<std::string> overrides;  // "key=value"; they replace settings of the job file
-  // The folder for the run's output, the checkpoint to resume, what to print and write, injected
-  // faults and the simulator's settings. The simulated computing time per example, ns_per_example,
-  // is 0 unless the user has given it.
+  // The folder for the run's output, the checkpoint to resume, what to print and write, faults to
+  // inject for testing, and the simulator's settings. The simulated computing time per example,
+  // ns_per_example, is 0 unless the user has given it.
   Config config{.simulation = {.ns_per_example = 0}};
   // Verb::sim may be given an earlier run in place of a job, and then predicts from that run's
   // measured times. `question` says what is to differ from that run. `job_only_flags` lists the

@@ -16,7 +16,9 @@ struct ReportOptions {
   // Each run is given as a job's name (for its newest run with a record), as NAME/7 (for run number
   // 7 of the job NAME), or as the path of its folder. `report` takes exactly one.
   std::vector<std::string> runs;
-  std::string out;  // the file to write; empty for the command's default
+  // The file to write. If it is empty, `report` writes report.html in the run's folder, and
+  // `compare` writes comparison.html in the current directory.
+  std::string out;
   // Whether report() serves the page over HTTP, at `host` and `port`, instead of writing it.
   bool serve = false;
   std::string host = "127.0.0.1";

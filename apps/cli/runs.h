@@ -15,7 +15,8 @@ struct RunsOptions {
   std::vector<std::string> remove;
 };
 
-// Throws Error if a run to delete is still running or does not exist.
+// Executes the command and prints its output to `out`. Throws Error if a run to delete is still
+// running or does not exist.
 void runs(const RunsOptions& options, std::ostream& out);
 
 }  // namespace hemiola

@@ -1,6 +1,6 @@
 // The subcommands of `hemiola` that train, or that control a running job. `sim` trains on a
-// simulated cluster, or simulates an earlier run again from the timings that it has saved. `tune`
-// searches for good hyperparameters. Each function takes the parsed command line as `command`, and
+// simulated cluster, or replays an earlier training run there from that run's saved timings. `tune`
+// searches for good hyperparameters. `command` is always the parsed command line. Each function
 // returns the program's exit code, or throws Error.
 #pragma once
 
@@ -9,9 +9,9 @@
 
 namespace hemiola {
 
-// `text` holds the job's settings as the user wrote them. `file` is null, unless the command names
-// a file of data instead of a job file (a file of settings). It then describes the job that was
-// inferred from those data.
+// `text` holds the job's settings as the user wrote them. A command may name a file of data instead
+// of a job file (a file of settings). `file` then describes the job that was inferred from those
+// data, and is otherwise null.
 int train_command(JobText text, const Command& command, const FileJob* file);
 int sim_command(const JobText& text, const Command& command);
 int tune_command(const JobText& text, const Command& command, const FileJob* file);

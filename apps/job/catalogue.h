@@ -1,6 +1,7 @@
-// The catalogue of all settings that any job can have, collected from every model and every kind of
-// data. The command `hemiola options` prints it, and it lets error messages distinguish a
-// misspelled key from one that belongs to another model.
+// The catalogue of all settings that a training job can have, collected from every built-in model
+// and every data format. A setting's *key* is its name, such as "train.epochs". The command
+// `hemiola options` prints the catalogue, and error messages use it to distinguish a misspelled key
+// from one that belongs to another model.
 #pragma once
 
 #include <array>
@@ -27,7 +28,7 @@ struct KnownSetting {
   // Only the key, description and other declared properties may be used. The variable that held the
   // setting's value no longer exists.
   Setting setting;
-  std::string default_text;         // its default
+  std::string default_text;         // its default value, as text
   std::vector<std::string> models;  // models that have the setting
 };
 
@@ -39,12 +40,13 @@ std::span<const KnownSetting> known_settings();
 const KnownSetting* find_known(std::string_view key);
 
 // Lists the values of a job's `settings`, with one line for each section. It omits settings that
-// have no effect given the values of the others, and those for which `shown` returns false.
+// are empty or have no effect given the values of the others, and those for which `shown` returns
+// false.
 std::string in_force_text(Settings& settings, const std::function<bool(const Setting&)>& shown);
 
 // The text of `hemiola options`: settings with their defaults, units and effects. It lists those of
-// `model`, or of every model if that is empty, and only the common ones unless `all` is set. Throws
-// Error for an unknown model.
+// `model`, or of every model if that is empty, and only the commonly used ones unless `all` is set.
+// Throws Error for an unknown model.
 std::string settings_help(const std::string& model, bool all);
 
 }  // namespace hemiola

@@ -1,7 +1,8 @@
 // Declares the settings of gradient descent that most models share. They are in the sections
 // [train] and [model] of a job's configuration. Settings::add() binds a setting's name to a
-// variable and gives its help text. After it, from() sets the allowed range, automatic() also
-// accepts "auto", which lets the model choose, and or_number() lets a text setting be a number too.
+// variable and gives its help text. Calls that are chained to it refine the setting: from() sets
+// the allowed range, automatic() permits the value "auto", which lets the model choose, and
+// or_number() permits a number where a text is expected.
 #pragma once
 
 #include "hemiola/core/text/settings.h"
@@ -32,7 +33,7 @@ inline SearchRange rates_around(double usual) {
   return {"train.learning_rate", usual / 10, usual * 10};
 }
 
-// `effect` is the help text.
+// Declares the weight of the L2 penalty, with `effect` as its help text.
 template <class Number>
 void declare_l2(Settings& s, Number& l2, std::string_view effect = "weight of the L2 penalty") {
   s.add("model.l2", l2, effect).from(0, 1e300);

@@ -1,6 +1,6 @@
 // Estimates how likely a user is to choose each item. A model of ratings predicts only how much a
 // user would like an item after choosing it, so recommendations by that alone favour obscure items.
-// Recommendations (user_items.h) therefore combine both.
+// Recommendations (user_items.h) therefore combine the predicted rating with this estimate.
 #pragma once
 
 #include <cstdint>

@@ -1,6 +1,7 @@
-// A Model connects one value of `model.kind` (the setting that selects a built-in model) with the
-// rest of the `hemiola` command. It declares the model's settings, loads the data and makes a Task
-// of them (the object that trains and evaluates, task.h), and predicts with a saved model.
+// Model is the interface through which the `hemiola` command uses a built-in model. The setting
+// `model.kind` selects the implementation. A Model declares its settings, loads the data, and
+// creates a Task, which is the object that trains and evaluates on those data (task.h). It also
+// makes predictions with a saved model.
 //
 // For training, the calls are declare(), then complete() and check() once the user's values are
 // set, then load(). For predictions they are declare(), and then predictor() or score() with the
@@ -32,8 +33,8 @@ namespace hemiola {
 // What a *run* (one execution of a training job) inherits from the earlier run that it resumes. It
 // is empty for a new run.
 struct Learnt {
-  // For each table (matrix of parameters), the names of its rows. Rows that no longer occur in the
-  // data stay in the model (keep_names.h).
+  // For each table (matrix of parameters), the names of its rows, such as words or users' ids. Rows
+  // that no longer occur in the data stay in the model (keep_names.h).
   std::vector<Dictionary> names;
   std::map<std::string, double> facts;  // named numbers saved with that run's model
   std::string model;                    // the folder of that run's model, which may not exist
@@ -50,7 +51,7 @@ struct Learnt {
 struct RunShape {
   uint64_t seed = 1;
   uint32_t workers = 1;     // on all nodes
-  Parallelism parallelism;  // how these workers share what they learn
+  Parallelism parallelism;  // how these workers synchronise the model
   uint32_t epochs = 1;
   CacheOptions cache;  // where parsed data are cached
   Learnt learnt;

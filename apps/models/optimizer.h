@@ -7,9 +7,11 @@
 namespace hemiola {
 
 enum class Optimizer : uint8_t {
-  adagrad,  // each row or single value uses rate / sqrt(1 + sum of its squared gradients)
-  sgd,      // all parameters use `rate` itself
-  adam      // a step is rate * running mean of gradients / sqrt(running mean of their squares)
+  // Each row, or each value in a row, has a learning rate of its own, which is
+  // rate / sqrt(1 + sum of its squared gradients).
+  adagrad,
+  sgd,  // all parameters use `rate` itself
+  adam  // a step is rate * running mean of gradients / sqrt(running mean of their squares)
 };
 
 }  // namespace hemiola

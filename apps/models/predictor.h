@@ -1,10 +1,10 @@
 // Queries to a saved model, as `hemiola predict` and the Python package ask them.
 //
 // Every model supports nearest neighbours and analogies, since these need only its embedding
-// vectors, which are the named *rows* of its parameter matrices (*tables*). Other queries belong to
-// particular models: the missing entity of a triple in a knowledge graph, the best items for a
-// user, or the words of a topic. predictor_for() makes the Predictor for one kind of query, which
-// can then answer any number of them.
+// vectors. Those are the *rows* of its parameter matrices (*tables*), and each has a name, such as
+// a word or a user's id. Other queries belong to particular models: the missing entity of a triple
+// in a knowledge graph, the best items for a user, or the words of a topic. predictor_for() makes
+// the Predictor for one kind of query, which can then answer any number of them.
 #pragma once
 
 #include <cstdint>
@@ -33,7 +33,8 @@ struct PredictOptions {
   std::optional<std::string> user, item;            // both: a rating; only the user: the best items
   std::optional<std::string> topic;                 // asks for the words of this topic, or of "all"
 
-  // Instead of a query: a file whose examples are scored, or "-" for the standard input.
+  // Instead of a query: a file with examples to make predictions for (to *score*), or "-" for the
+  // standard input.
   std::string input;
 
   // For knowledge graphs: leaves out the triples that are already known. They are read from the
@@ -91,7 +92,8 @@ std::vector<Answer> best_rows(std::span<const float> scores, uint32_t first, uin
 double fact(const ModelReader& model, const std::string& name);
 double fact_or(const ModelReader& model, const std::string& name, double otherwise);
 
-// Throws Error for a saved model whose manifest (its metadata file) is inconsistent.
+// Throws Error for a saved model whose manifest (its metadata file) is inconsistent. `what`
+// describes the inconsistency.
 [[noreturn]] void manifest_contradicts(const ModelReader& model, const std::string& what);
 
 }  // namespace hemiola

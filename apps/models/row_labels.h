@@ -46,7 +46,8 @@ class RowLabels {
   uint32_t rows_;
   // How many rows at the start of the table are users; 0: not a table of users and items.
   uint32_t users_ = 0;
-  std::optional<uint32_t> first_index_;  // in a table of features: the file's index for row 0
+  // In a table of features: the index that the feature of row 0 has in the data file.
+  std::optional<uint32_t> first_index_;
   Dictionary names_;
 };
 

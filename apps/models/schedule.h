@@ -13,7 +13,7 @@ struct Decay {
   uint32_t every = 1;   // the number of epochs between two such multiplications
   bool cosine = false;  // instead: half a cosine wave, which reaches 0 after the last epoch
 
-  std::string name() const;
+  std::string name() const;  // in the form that parse_decay() accepts
 };
 
 // Parses "cosine", a number such as 0.9 (the factor after every epoch), or a text of the form
@@ -25,8 +25,7 @@ struct RateSchedule {
   float warmup = 0;     // epochs in which the rate rises from 0; may be a fraction
   uint32_t epochs = 0;  // the number of epochs to train; 0 if it is not known in advance
 
-  // Sets `epochs`. Throws Error if the argument is 0 although the schedule depends on the number of
-  // epochs.
+  // Sets `epochs`. Throws Error if the argument is 0 (unknown) and the decay is cosine.
   void set_epochs(uint32_t of_the_run);
 
   // The factor on the learning rate for a step. `epoch` counts from 0, and `done` is the fraction

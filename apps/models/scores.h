@@ -58,7 +58,8 @@ class ScoreLines {
   ScoreLines(std::vector<std::string> columns, bool json)
       : columns_(std::move(columns)), json_(json) {}
 
-  // The header line, for input files that have one.
+  // The line with the names of the columns, which is written if the input file has such a header.
+  // It is empty for JSON.
   std::string heading() const;
 
   // Appends one line to `to`. NaN stands for a missing score, and is written as `nan`, or in JSON
@@ -68,6 +69,7 @@ class ScoreLines {
   void add(std::string& to, std::string_view word, std::initializer_list<float> scores) const;
 
  private:
+  // Appends the rest of a line, beginning with the column that has the index `column`.
   void add_from(size_t column, std::string& to, std::initializer_list<float> scores) const;
   // Appends what precedes the value of a column: a separator, and in JSON the column's name.
   void begin(size_t column, std::string& to) const;

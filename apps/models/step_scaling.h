@@ -25,8 +25,8 @@ struct Parallelism {
   // rare ones, and outer(H) averages every H steps. Under `rotate`, groups of rows move from node
   // to node, as in DSGD (distributed SGD for matrix factorisation).
   bool merges = false;  // `merge`, under which AdaGrad's updates are as large as in one process
-  bool outer = false;   // outer(H): an outer optimiser extrapolates the change of the mean
-  uint32_t rotating_nodes = 1;  // under the scheme `rotate`: the number of nodes
+  bool outer = false;   // outer(H), under which a second optimiser applies the mean change
+  uint32_t rotating_nodes = 1;  // under the scheme `rotate`: the number of nodes; otherwise 1
   bool scales = true;           // the setting train.scaling; if false, nothing is adapted
   // The user's learning rate, which apply_step_scaling() keeps here for error messages.
   std::optional<float> unscaled_rate = {};

@@ -16,9 +16,10 @@
 
 namespace hemiola {
 
-// One worker's access to the model's rows (core/parameters.h describes the methods). Only the first
-// table is synchronised. Direct access to a whole table, prefetching and the sampling of random
-// rows are not provided. latches() returns the locks of a table's rows.
+// One worker's access to the model's rows (core/parameters.h describes the methods). rows() returns
+// pointers into the worker's own copy, of which only the first table is synchronised. Direct access
+// to a whole table, prefetching and the sampling of random rows are not provided. latches() returns
+// the locks of a table's rows.
 class SummedParameters : public Parameters {
  public:
   // What all workers share.

@@ -119,11 +119,13 @@ class UserItems : public Predictor {
   std::vector<Answer> best(const std::string& name, std::span<float> scores, uint32_t top,
                            std::span<const uint32_t> left_out);
   std::vector<uint32_t> items_left_out(const ItemFilter& filter) const;
-  // Whether the user and the item with this name are the same person.
+  // Whether the user and the item with this name are taken to be the same person.
   bool is_same(const std::string& name);
   bool users_are_items() const;  // guesses whether users and items share their numeric ids
+  // The length of a row without its bias.
   size_t factors() const { return rows_.columns - (stars_ && stars_->biases); }
   float score_of(uint32_t user, uint32_t item) const;
+  // The predicted rating, given the dot product of the user's and the item's factors.
   float rating_of(uint32_t user, uint32_t item, float product) const;
 
   const std::optional<Stars> stars_;

@@ -30,7 +30,8 @@ double error_of(const Metric& metric);
 bool is_unsolved(const EpochRecord& epoch);
 
 // Decides from the results of all epochs so far, in order. An improvement counts as real if it
-// lowers error_of() by more than 0.1 %.
+// lowers error_of() by more than 0.1 %. Training should stop after 3 epochs (up to 30 if the epochs
+// are short) and at least two evaluations without a real improvement.
 EarlyStopping early_stopping_of(std::span<const EpochRecord> epochs);
 
 }  // namespace hemiola

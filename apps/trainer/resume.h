@@ -13,23 +13,26 @@ namespace hemiola {
 
 // Throws Error, with one sentence that names the setting, if the checkpoint that `manifest`
 // describes is of a different kind of model than `job`, or differs from it in a setting that
-// affects what is learnt. The numbers of nodes, workers and epochs may differ, and so may the
-// settings `sync.*`, which say how workers synchronise. If `manifest` describes a saved model, only
-// the kind of model (the setting model.kind) must be the same.
+// affects what is learnt. Some settings may differ, among them the numbers of nodes, workers and
+// epochs, the paths of the data, the L2 penalty, and the settings `sync.*`, which say how workers
+// synchronise. If `manifest` describes a saved model, only the kind of model (the setting
+// model.kind) must be the same.
 void require_fits(const Manifest& manifest, const Job& job);
 
-// Decides whether a resumed run continues at the checkpoint's epoch or counts its epochs from the
-// beginning again. The result is for the callback Description::on_resume. `other_data` says that
-// the data differ from those of the checkpoint, `loaded` is the model with its loaded data, and
-// `plan` says how long to train. It throws Error if a setting whose value was chosen automatically
-// from the data differs from the checkpoint's. That can happen only when the nodes coordinate
-// through etcd, where a node loads its data before it knows the checkpoint.
+// Decides whether a resumed training continues at the checkpoint's epoch or counts its epochs from
+// the beginning again. Hemiola's library asks for this decision through the callback
+// Description::on_resume. `other_data` says that the data differ from those of the checkpoint,
+// `loaded` is the model with its loaded data, and `plan` says how long to train.
+//
+// Throws Error if a setting whose value was chosen automatically from the data differs from the
+// checkpoint's. That can happen only when the nodes coordinate through etcd, where a node loads its
+// data before it knows the checkpoint.
 ResumeChoice choose_how_to_resume(const Manifest& checkpoint, bool other_data, const Job& job,
                                   const LoadedTask& loaded, const TrainingPlan& plan);
 
-// Reads what a resumed run inherits from the checkpoint at this path: the names of the rows of the
-// model's parameter matrices (such as user ids), the statistics that the model has saved about its
-// data (such as the mean rating), and the settings. The result is empty if the path is empty.
+// Reads what a resumed training inherits from the checkpoint at this path: the names of the rows of
+// the model's parameter matrices (such as user ids), the statistics that the model has saved about
+// its data (such as the mean rating), and the settings. The result is empty if the path is empty.
 Learnt learnt_before(const std::string& checkpoint);
 
 }  // namespace hemiola

@@ -1,8 +1,10 @@
-// Trains one of the models that come with Hemiola. The trainer uses only the public API, as a
-// user's program would. It declares the tables (matrices of parameters) of a Task, which is a model
-// with its data (models/task.h), and then trains, evaluates and stops early in a loop over
-// Run::epochs(). A Job holds the user's settings, a LoadedTask is a Task with its data in memory,
-// and a Run is a worker's handle on the running job.
+// Trains one of the models that come with Hemiola. A Job holds the user's settings, and a Task is a
+// model with its data (models/task.h). A LoadedTask is a Task whose data have been loaded, and a
+// Run is a worker's handle on the running job.
+//
+// The trainer uses only the public API, as a user's program would. It declares the task's tables
+// (matrices of parameters), and then trains and evaluates in a loop over Run::epochs(), with
+// optional early stopping.
 #pragma once
 
 #include <cstdint>
@@ -27,8 +29,9 @@ struct TrainingPlan {
 };
 TrainingPlan training_plan(const Job& job, const LoadedTask& loaded);
 
-// Returns `config` with those of the job's settings added that concern Hemiola's runtime and not
-// the model or the data. The caller sets fields of `config` beforehand to say where output goes.
+// Copies the job's settings for Hemiola's runtime (as opposed to those for the model or the data)
+// into `config`, and returns it. The caller sets fields of `config` beforehand to say where output
+// goes.
 Config config_for(const Job& job, Config config = {});
 
 // Details that the trainer needs only for its messages to the user.

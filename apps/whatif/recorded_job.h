@@ -27,7 +27,7 @@ namespace hemiola::whatif {
 
 class RecordedJob {
  public:
-  // `facts` is the part of the record with the settings, and `profile` summarises its measurements.
+  // `facts` is the part of the record with the settings, and `profile` summarises the measurements.
   // Throws Error if the settings are invalid, or if a data file is missing or not a regular file.
   RecordedJob(const record::RunFacts& facts, const RunProfile& profile);
 
@@ -36,7 +36,7 @@ class RecordedJob {
   uint64_t data_bytes() const { return data_bytes_; }
 
   // Returns the job's settings for this scheme and number of nodes. The scheme "auto" leaves the
-  // choice to Hemiola. Throws Error if the scheme does not fit it.
+  // choice to Hemiola. Throws Error if the scheme cannot be used for this job.
   Job job_for(const Scheme& scheme, size_t nodes) const;
 
   // `machines` gives the speeds of the simulated nodes and of their links. Equal arguments give
@@ -47,8 +47,7 @@ class RecordedJob {
  private:
   void add_data(const std::string& paths);
 
-  // The settings from the record, without the sections [sync] (the scheme) and [cluster] (the
-  // nodes).
+  // The settings that all simulations share. job_for() adds the scheme and the number of nodes.
   JobText settings_;
   double examples_per_step_;
   std::vector<std::string> data_;

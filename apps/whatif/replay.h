@@ -24,11 +24,12 @@ namespace hemiola::whatif {
 
 // What communication costs in the replay.
 struct Costs {
-  // The processor time for messages, their bytes and calls to the library, relative to that of a
-  // typical machine.
+  // A factor for the processor time that each message, each byte and each call to the library
+  // takes. It is 1 on a typical machine.
   double overhead = 1;
-  // A factor for the size of the messages that carry rows of parameter tables. It is 1 if workers
-  // choose rows uniformly at random, and less if they use some rows more often than others.
+  // A factor for the size of the messages that carry rows of the model from or to a parameter
+  // server. It is 1 if workers choose rows uniformly at random, and less if they use some rows more
+  // often than others.
   double row_traffic = 1;
 };
 // The processor time for sending or receiving a byte, at an overhead of 1.

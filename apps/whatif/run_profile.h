@@ -1,8 +1,8 @@
 // A training run writes a *record*, a file of its settings and measurements. A *replay* simulates
-// that run with a stand-in program, to predict its throughput on other nodes or under another
-// *scheme* (method of synchronising the model). This is what a replay needs from the record: how
-// long its steps took on each node, how large its model is, how fast its links were, and which
-// throughput it reached.
+// that run with a stand-in for the training program, to predict its throughput on another cluster
+// or under another *scheme* (method of synchronising the model). A RunProfile is what a replay
+// needs from the record: how long the run's steps took on each node, how large its model is, how
+// fast its network links were, and which throughput it reached.
 //
 // The beginning and the end of a run are not typical of it. Caches are cold, the scheme "diloco" (a
 // local SGD) starts with synchronous steps, and all schemes that average the workers' copies of the

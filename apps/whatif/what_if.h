@@ -2,11 +2,11 @@
 // run. A *scheme* is a method of synchronising the model, such as SSP or local SGD. The answer is
 // based on the run's *record*, the file with its settings and measurements.
 //
-// The record has the computing times and the size of the model, but not what a message costs the
-// processor. So the run is first *replayed* as it was, that is, simulated with a stand-in program
-// that takes the recorded times (replay.h). The cost of a message is chosen such that the replay
-// has the measured throughput. Then every scheme that the job can use is replayed on the machines
-// in question:
+// The record has the computing times and the size of the model, but not the CPU time that a message
+// costs. So the run is first *replayed* as it was, that is, simulated with a stand-in program that
+// takes the recorded times (replay.h). The cost of a message is chosen such that the replay has the
+// measured throughput. Then every scheme that the job can use is replayed on the machines in
+// question:
 //
 //   const Answer answer = what_if(record::read_record("runs/train/3"), {.nodes = 16});
 //   print(answer.ranking[0].scheme.name, answer.ranking[0].throughput.examples_per_second);
@@ -14,8 +14,8 @@
 // Three schemes cannot be replayed: "rotate", which moves groups of parameters to the node that
 // needs them, "merge", a local SGD that combines frequently used parameters more often, and
 // "shared", in which the threads of one process update the same memory. If the run has trained one
-// of Hemiola's built-in models under such a scheme, the simulator runs the real training code
-// instead (recorded_job.h), provided that the training data are still there.
+// of Hemiola's built-in models under such a scheme, the real training code is run on simulated
+// nodes instead (recorded_job.h), provided that the training data are still there.
 //
 // The answer is about time only. The schemes also differ in how much they learn from an example.
 #pragma once

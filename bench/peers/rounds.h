@@ -13,7 +13,7 @@ namespace hemiola::bench {
 
 // The time that one round takes, in microseconds.
 struct Rounds {
-  double median_us = 0;  // wall-clock time
+  double median_us = 0;  // median wall-clock time
   double least_us = 0;   // wall-clock time of the fastest round
   double cpu_us = 0;     // mean CPU time of this process
 };
@@ -49,6 +49,7 @@ Rounds time_rounds(size_t bytes, Round&& round) {
   return {took[count / 2], took[0], cpu_us};
 }
 
+// Prints one line of results, which the benchmark script bench/engine/allreduce.py parses.
 inline void print_rounds(size_t bytes, const Rounds& rounds) {
   std::printf("ROUND %zu %.2f %.2f %.2f\n", bytes, rounds.median_us, rounds.least_us,
               rounds.cpu_us);

@@ -42,7 +42,7 @@ inline void pin(Cores cores, uint32_t process) {
   ::sched_setaffinity(0, sizeof(set), &set);
 }
 
-// One end of a connected, non-blocking socket, used like in a minimal epoll program.
+// One end of a connected, non-blocking socket, used as in a minimal epoll program.
 class BareSocket {
  public:
   explicit BareSocket(int fd) : fd_(fd), epoll_(::epoll_create1(0)) {

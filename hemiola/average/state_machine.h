@@ -48,10 +48,10 @@ class AverageStateMachine : public StateMachine {
   // if its options are inconsistent.
   explicit AverageStateMachine(ReplicaSet& replicas, bool membership_changed = false);
 
-  // Turns each replica into a self-contained model, by applying state that only the strategy knows,
-  // such as the weights by which the push-sum algorithm divides the values, and compression errors
-  // that have not been sent yet. The next state machine starts from these models. Called before the
-  // membership changes, while no worker runs.
+  // Turns each replica into a self-contained model, from which the next state machine can start. To
+  // do so it applies state that only the strategy knows, such as the weights of the push-sum
+  // algorithm and compression errors that have not been sent yet. Called before the membership
+  // changes, while no worker runs.
   void prepare_handover();
 
   void on(Event& event, Instant now, Outbox& out) override;
@@ -69,7 +69,7 @@ class AverageStateMachine : public StateMachine {
   static constexpr Duration kLongWait = seconds(10);
   static constexpr uint64_t kWarningTag = 0;
 
-  void prepare_borrowed_handover();
+  void prepare_borrowed_handover();  // prepare_handover() for borrowed replicas
   void handle(Event& event, Instant now, Outbox& out);
   void on_call(AverageCall& call, Instant now, Outbox& out);
   void on_step(StepCall& call, Instant now, Outbox& out);
@@ -84,8 +84,9 @@ class AverageStateMachine : public StateMachine {
   // Begins the exact mean once all workers of this node have asked for it.
   void try_mean(Outbox& out);
   // These complete the workers' MeanCalls: end_mean() after the all-reduce mean_, and end_merge()
-  // after Strategy::merge_all(). Under the scheme `merge`, merge_all() is used instead of the mean,
-  // and combines the changes that the nodes have made to their replicas.
+  // after Strategy::merge_all(). The scheme `merge`, a variant of local SGD, calls merge_all()
+  // instead of computing the mean. It combines the changes that the nodes have made to their
+  // replicas.
   void end_mean(Outbox& out);
   void end_merge(Outbox& out);
   // These begin and complete the exact mean of borrowed replicas, which overwrites them.
@@ -101,12 +102,12 @@ class AverageStateMachine : public StateMachine {
   // The all-reduce that computes the exact mean.
   Reduction mean_;
   std::optional<MeanInPlace> mean_in_place_;  // takes the place of mean_ for borrowed replicas
-  std::optional<MeanAtStart> at_start_;       // only after a membership change
+  std::optional<MeanAtStart> at_start_;       // the mean that follows a membership change
   std::vector<float> sum_;                    // the buffer of mean_
-  uint32_t pass_ = 0;
+  uint32_t pass_ = 0;                         // the number of the current pass over the data
   std::map<uint32_t, std::set<WorkerId>> idle_workers_;  // the workers known to be idle, by pass
   bool warning_timer_set_ = false;
-  bool merging_all_ = false;  // Strategy::merge_all() has begun a round
+  bool merging_all_ = false;  // the exchange of Strategy::merge_all() is in progress
   // Whether the workers may start.
   bool ready_ = false;
 };

@@ -2,12 +2,15 @@
 // visits every block once, and the *plan* (core/block_plan.h) describes the blocks.
 //
 // With dynamic assignment (BlockScheduler), a worker asks for its next block when it needs one, so
-// slow workers do fewer blocks. Which block it gets depends on the plan. The blocks may form a grid
-// in which those of the same row or column update the same parameters, as in matrix factorisation.
-// Then grid.h chooses, and only then may a worker get no block although some are left. If a block
-// should go to the same node in every pass (BlockPlan::stays), block b belongs to node b mod N of
-// the N nodes, and a node that has finished its own blocks takes the last ones of another node.
-// Otherwise the worker gets the next block in the order of the pass.
+// slow workers do fewer blocks. Which block it gets depends on the plan:
+//
+//  - The blocks may form a grid in which those of the same row or column update the same
+//    parameters, as in matrix factorisation. The class Grid (grid.h) then chooses the block. Only
+//    in this case may a worker get no block although some are left.
+//  - If a block should go to the same node in every pass (BlockPlan::stays), block b belongs to
+//    node b mod N of the N nodes. A node that has finished its own blocks takes the last ones of
+//    another node.
+//  - Otherwise the worker gets the next block in the order of the pass.
 //
 // With fixed assignment (fixed_share), block b belongs to worker b mod P of the P workers, which
 // makes runs reproducible. Only the order of a worker's blocks depends on the seed.
@@ -60,8 +63,8 @@ class BlockScheduler {
   // Calls next() up to `most` times. It returns fewer blocks towards the end of the pass, so that
   // all workers finish at about the same time. If the workers agree among themselves on who uses
   // which column of a grid (BlockPlan::workers_reserve_columns), it returns a *stripe* instead: the
-  // blocks of the worker's own rows in several columns (grid.h). A stripe may be longer than
-  // `most`.
+  // blocks in several columns of those grid rows that are assigned to the worker (grid.h). A stripe
+  // may be longer than `most`.
   std::vector<uint32_t> several(WorkerId worker, uint32_t pass, uint64_t seed, uint32_t holds,
                                 uint32_t most);
   // Whether blocks are left. REQUIRES: the pass is not over.

@@ -6,8 +6,8 @@
 // It talks to all nodes by messages, including its own node. It leaves the choice of the next
 // membership to MembershipPlanner, and the assignment of work to WorkCoordinator. Its methods
 // append the messages that they send to `out`. A new membership takes effect when it has been
-// *stored* by the service that keeps the job's current membership. The coordinator goes through
-// these phases:
+// *stored* by the service that keeps the job's current membership, or by the leader itself if the
+// job has no such service. The coordinator goes through these phases:
 //
 //   gathering   waits until all of the job's initial nodes have asked to join
 //   connecting  a membership is in force; waits until every node has reported that it is ready
@@ -16,8 +16,9 @@
 //   over        its own node is told last, so that nobody mistakes its exit for a failure
 //
 // A node that is asked to leave is listed as leaving in the next membership, and may exit when the
-// members no longer need its state. A job that is asked to end early shuts down gracefully: its
-// workers get no more blocks (parts of the training data), but finish the ones they have.
+// members no longer need its *state*, such as the parameters that it holds. A job that is asked to
+// end early shuts down gracefully: its workers get no more blocks (parts of the training data), but
+// finish the ones they have.
 //
 // Invariants: there is one membership per generation. Work does not start before all nodes are
 // ready. The job ends once, for one reason.
@@ -84,9 +85,11 @@ class Coordinator {
   // `all_heard` is a time since which every member has sent a heartbeat; the default is `now`.
   void on_tick(Instant now, Outbox& out, const std::set<NodeId>& loading = {},
                std::optional<Instant> all_heard = {});
-  // Learns from a worker of this node how the data of a pass (an epoch) are divided into blocks,
-  // the parts that are assigned to workers. No worker gets a block of that pass before then.
+  // Learns from a worker of this node how the data of a *pass* are divided into blocks. A pass is
+  // one loop over all blocks, such as the training or the evaluation of an epoch. No worker gets a
+  // block of that pass before this call.
   void on_plan(uint32_t pass, std::shared_ptr<const BlockPlan> plan, Instant now, Outbox& out);
+  // Takes a node's report of the blocks that its workers have finished.
   void on_blocks_done(const BlocksDone& done, Instant now, Outbox& out) {
     work_.on_blocks_done(done, now, out);
   }
@@ -111,7 +114,8 @@ class Coordinator {
   bool has_removed(NodeId node) const;
   // True if the node has asked to join, and is not a member yet.
   bool wants_to_join(NodeId node) const { return planner_.joining().contains(node); }
-  // The leader's part of a heartbeat: what workers are waiting for, and how long the job has run.
+  // Returns what the leader adds to its heartbeats: what workers are waiting for, and how long the
+  // job has run.
   Heartbeat waits(Instant now) const;
   Duration elapsed(Instant now) const { return work_.elapsed(now); }
 

@@ -16,7 +16,7 @@
 
 namespace hemiola {
 
-// What a node expects of a peer (heartbeat_plan.h).
+// What a node expects to receive from a peer (heartbeat_plan.h).
 enum class Expectation : uint8_t {
   heartbeats,  // regularly; a long silence is a failure
   answer,      // to a probe (a single ping); without one the peer is overdue, but has not failed
@@ -44,8 +44,8 @@ struct SilenceVerdict {
 // Decides whether a peer's silence deserves a warning or counts as a failure. It is a pure
 // function. If `options.on_silence` is OnSilence::remove, silent peers are dropped from the job.
 // The silence that counts as a failure is then several times the longest recent gap between the
-// peer's heartbeats, and at least 2 s. It thus adapts to the load of machines and links, and needs
-// no tuning.
+// peer's heartbeats, but at least 2 s and at most `options.silence_limit`. It thus adapts to the
+// load of machines and links, and needs no tuning.
 SilenceVerdict judge_silence(NodeId peer, const PeerHistory& history, Instant now,
                              const ClusterOptions& options);
 

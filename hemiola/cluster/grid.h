@@ -91,7 +91,7 @@ class Grid {
     double all_ = 0;                          // examples in all these blocks
     BySide<std::vector<uint32_t>> priority_;  // by group: breaks ties
   };
-  // Begins a pass in which these blocks are to be assigned.
+  // Begins a pass in which these blocks are to be assigned. `seed` is for breaking ties.
   Left begin(const std::vector<uint32_t>& blocks, uint64_t seed);
 
   // Takes the best block for a worker of `node` whose previous block was `last`. Returns nullopt if
@@ -129,13 +129,14 @@ class Grid {
   uint32_t take_cell(Left& left, NodeId node, Cell cell);
   // The node's rows that have blocks left, or else one that it takes from another node.
   std::vector<uint32_t> rows_of_stripe(const Left& left, NodeId node, const NumberSet& away);
-  // Notes that the node has no blocks of its own left, and returns the rows that it may take from
-  // other nodes: those that it may take only while no worker uses them, and those that it may take
-  // in any case.
+  // The rows that a node may take from other nodes: those that it may take only while no worker
+  // uses them, and those that it may take in any case.
   struct SpareRows {
     NumberSet if_free, even_if_in_use;
   };
+  // Notes that the node has no blocks of its own left, and returns the rows that it may take.
   SpareRows on_ran_out(const Left& left, NodeId node, const NumberSet& away);
+  // Finds the cell for take().
   std::optional<Cell> choose(const Left& left, NodeId node, std::optional<uint32_t> last,
                              const NumberSet& away);
   // Looks for a block whose groups are both free.

@@ -1,7 +1,7 @@
 // Counts the changes of a job's membership (its set of nodes), the pauses that they caused, and the
 // rows of parameters and the work that had to be recovered. It is part of the record of finished
 // work (progress_log.h), of which every node has a copy, so that it survives the failure of the
-// node that counts.
+// *leader*, the node that coordinates the job and does the counting.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// Tracks the failed links (connections) between the members of a job that survives failures. The
+// Tracks the failed links (connections) between the members of a fault-tolerant training job. The
 // *membership* is the list of the job's nodes, longest-serving first. The first node in that list
 // decides who is removed, and so does any node that can reach none of those before it. The deciding
 // node holds a *roll call* (roll_call.h), in which it asks all members which of their links work.
@@ -47,8 +47,8 @@ class LinkMonitor {
   struct Review {
     LinkReport own;              // this node's links that do not work in both directions
     std::set<NodeId> changed;    // peers whose link has failed or recovered since the last review
-    bool any_recovered = false;  // among these
-    bool any_failed = false;     // between any two members
+    bool any_recovered = false;  // the link to at least one of these peers has recovered
+    bool any_failed = false;     // some link between any two members is currently failed
   };
   // Evaluates the state of all links, and updates failed_peers().
   Review review(Instant now);
@@ -67,7 +67,7 @@ class LinkMonitor {
                                             const LinkReport& own) const;
 
   // Why the nodes that the roll call last chose were not a quorum, which is at least half of the
-  // members that are not known to have ended. It is empty if they were.
+  // members whose processes are not known to have ended. It is empty if they were a quorum.
   const std::string& why_no_quorum() const { return why_no_quorum_; }
   // The same, but also for a node that holds no roll call and sees that it is in a minority.
   std::string why_cut_off(Instant now) const;

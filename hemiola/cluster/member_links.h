@@ -25,8 +25,9 @@ namespace hemiola {
 // list are good.
 LinkState state_in(const LinkReport& report, NodeId peer);
 
-// Whether the link between two members is opened only when it is needed. That holds in a large job
-// (heartbeat_plan.h) for all links but those of the leader, which is the first member.
+// Whether the link between two members is opened only when it is needed. In a large job, which by
+// default is one of more than 8 nodes (heartbeat_plan.h), that holds for all links but those of the
+// leader, which is the first member.
 bool opens_on_demand(const Membership& membership, bool is_large_job, NodeId a, NodeId b);
 
 class MemberLinks {
@@ -41,9 +42,10 @@ class MemberLinks {
     closed,   // by the other end: its process has ended, unless a firewall forged that
     replaced  // another process answers in its place, so it has certainly ended
   };
+  // Describes a member that this node does not hear, which is called *lost*.
   struct Loss {
     Cause cause{};
-    std::string why;  // for people
+    std::string why;  // an explanation for messages to the user
     Instant since;
   };
 
@@ -62,7 +64,7 @@ class MemberLinks {
   void begin_opening(NodeId member, Instant now);
   void forget(NodeId member);
   // The members begin to train, so from now on this membership determines which node holds each row
-  // of the model, and which its backup.
+  // of the model, and which holds the row's backup (a second copy).
   void begin_work(const Membership& membership) { recent_rings_ = {membership.members}; }
   // The lists of members of all memberships since training last began. Each list is treated as a
   // ring, in which a node's rows may have their backups on a neighbour; see
@@ -77,6 +79,7 @@ class MemberLinks {
   // Call this when the member is heard and has the same membership as this node. True if it counted
   // as lost until now.
   bool restore(NodeId member) { return losses_.erase(member) > 0; }
+  // Stores the report that came with a heartbeat of the member.
   void take_report(NodeId member, LinkReport report);
 
   // nullptr: this node hears the member.
@@ -87,7 +90,8 @@ class MemberLinks {
   }
   // The member with the lowest id among those that this node does not hear.
   std::optional<NodeId> first_lost() const;
-  // True if neither this node nor any peer has anything to report, apart from overdue heartbeats.
+  // True if this node has lost no member, and no peer reports a bad link. Heartbeats that are
+  // merely overdue at this node do not count.
   bool all_good() const { return losses_.empty() && reports_.empty(); }
   // True if this node or any peer reports a link as overdue, failed, or being opened.
   bool any_in_doubt(const LinkReport& own) const;

@@ -1,6 +1,7 @@
 // Collects the changes that the next membership (the list of the job's nodes) should make, and
 // proposes that membership. A proposal takes effect only if the membership store, the service that
-// holds the current list, accepts it, which it does by compare-and-swap.
+// holds the current list, accepts it, which it does by compare-and-swap. In a job without such a
+// service, the proposal is sent directly to the nodes.
 //
 // Nodes ask to join, ask to leave, or are removed after a failure. At most one proposal is pending
 // at a time; changes that come up in the meantime go into the next one. The Coordinator
@@ -30,10 +31,10 @@ class MembershipPlanner {
   MembershipPlanner(const ClusterOptions& options, const Membership& membership)
       : options_(options), membership_(membership) {}
 
-  // Forgets the changes that the new membership has made, and logs them.
+  // Forgets the changes that the new membership has made, and logs them. Here and below, `out`
+  // collects the proposals, messages and log lines that a method produces.
   void on_membership_changed(Outbox& out);
-  // Proposes the next membership, unless nothing would change or is_blocked() is true. Here and
-  // below, `out` collects the proposals, messages and log lines that a method produces.
+  // Proposes the next membership, unless nothing would change or is_blocked() is true.
   void propose(Stage stage, Instant now, Outbox& out);
   // Proposes the next membership even if it has the same members. This lets the nodes redistribute
   // the model's parameters more evenly, which they can do only when a membership begins. Does
@@ -73,6 +74,7 @@ class MembershipPlanner {
   // Messages of the node may have been lost under this membership. Its later messages must be
   // ignored, and a new membership follows even if it has the same members.
   void mark_interrupted(NodeId node) { interrupted_.insert(node); }
+  // Whether the coordinator must ignore the node's messages.
   bool ignores(NodeId node) const { return removed_.contains(node) || interrupted_.contains(node); }
 
   // Records that the node wants to leave. With `may_wait`, it stays for as long as the job would

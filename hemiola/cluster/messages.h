@@ -2,10 +2,10 @@
 // divide the work and detect failures.
 //
 // A node sends Join to the *leader*, the node that coordinates the job, which answers with a
-// *membership*, the list of the job's nodes. Each *member* (node in that list) opens its *links*
-// (connections) to the others and sends Ready, and once all have, the leader sends Start. Workers
-// then use WantBlock, BlocksDone, ReducePart and Finished, until a new membership repeats the cycle
-// or End ends the job.
+// *membership*, the list of the job's nodes (its *members*). Each member opens the *links*
+// (connections to other nodes) that it needs and sends Ready, and once all have, the leader sends
+// Start. Workers then use WantBlock, BlocksDone, ReducePart and Finished, until a new membership
+// repeats the cycle or End ends the job.
 //
 // A *pass* visits each *block* (part) of the training data once, usually as one epoch. Passes are
 // numbered, and any other operation that all workers do together, such as a barrier, counts as a
@@ -30,7 +30,8 @@
 
 namespace hemiola {
 
-// Identifies the data that a node has loaded. `digest` is their hash, or 0 if they are not known.
+// Identifies the data that a node has loaded. `digest` is a hash of the data and of what the
+// training program has declared, such as its model. It is 0 if these are not known.
 struct DataFingerprint {
   uint64_t digest = 0;
   uint64_t examples = 0;
@@ -52,8 +53,8 @@ struct Join {
   uint64_t job_hash = 0;
   std::string address;  // where other nodes can connect to the sender
   std::string job_summary;
-  bool is_loading_data =
-      false;  // the sender is still loading its data, and will ask again afterwards
+  // The sender is still loading its data, and will ask again afterwards.
+  bool is_loading_data = false;
   DataFingerprint data;
 
   Bytes encode() const;
@@ -121,8 +122,8 @@ struct Heartbeat {
   LinkReport links;
   bool roll_call = false;  // asks the receiver for a heartbeat at once (roll_call.h)
   uint64_t answers = 0;    // the number of the heartbeat that asked for this one; 0: none did
-  // From the leader: some link is overdue or has failed, so all links must carry heartbeats.
-  // Otherwise only some do in a large job (heartbeat_plan.h).
+  // From the leader of a large job: all links must carry heartbeats, because some link is overdue
+  // or has failed, or the job is between memberships. Otherwise only some do (heartbeat_plan.h).
   bool alert = false;
   bool opens_all_links = false;  // from the leader: open the links that are not open yet
   // The round of Reduce calls in which all workers of the sender are waiting, if there is one.
@@ -198,7 +199,7 @@ struct AskLeave {
 struct WantBlock {
   WorkerId worker;
   uint32_t pass = 0;
-  uint64_t seed = 0;
+  uint64_t seed = 0;       // determines the order in which blocks are assigned
   uint32_t blocks = 0;     // in the asker's plan
   uint64_t plan_hash = 0;  // of the asker's plan
   uint32_t holds = 0;      // blocks that it was given and has not done

@@ -31,7 +31,7 @@ class NodeStatus {
     }
   }
 
-  // By node: the total time that one of its workers has waited for other workers.
+  // By node: the total time spent waiting for others, averaged over the node's workers.
   const std::map<NodeId, Duration>& waited() const { return waited_; }
   void set_waited(NodeId node, Duration waited) { waited_[node] = waited; }
 

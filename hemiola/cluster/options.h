@@ -15,12 +15,14 @@ enum class OnSilence : uint8_t { wait, end, remove };
 
 // Where the membership (the list of the job's nodes) is stored, so that it changes only by
 // compare-and-swap: in the leader, which is the first of these nodes and whose failure then ends
-// the job, or in a membership store outside of the nodes (the launcher's service, or etcd).
+// the job, or in a membership store outside of the nodes (etcd, or a service of the process that
+// has started the nodes).
 enum class MembershipStorage : uint8_t { leader, store };
 
-// Deliberate defects. Tests enable them as negative controls, to show that their checks work.
-// Blocks are the parts of the training data that workers are assigned. A *large* job has more nodes
-// than ClusterOptions::most_nodes_always_alert, whose comment also explains "on alert".
+// Deliberate defects, which tests enable to show that their checks would detect them. Blocks are
+// the parts of the training data that workers are assigned, and a link is a connection between two
+// nodes. A *large* job has more nodes than ClusterOptions::most_nodes_always_alert, whose comment
+// also explains "on alert".
 enum class ClusterSabotage : uint8_t {
   none,
   assigns_again,        // after a membership change, finished blocks of data are assigned again
@@ -28,8 +30,7 @@ enum class ClusterSabotage : uint8_t {
   leaves_at_once,       // a leaving node does not hand its state over to the others
   deaf_until_it_leads,  // a new leader drops requests that came before it knew that it leads
   ignores_quorum,       // any side of a network partition removes the others, however small it is
-  // The leader ends a pass over the data although reports of finished blocks are still on their
-  // way.
+  // The leader ends a pass over the data while reports of finished blocks are still in flight.
   closes_pass_early,
   never_opens_all,  // a large job chooses whom to remove without testing its unopened links
   never_probes,     // a large job that is not on alert tests only the leader's links
@@ -46,12 +47,12 @@ TimeLimit parse_time_limit(std::string_view text);
 
 struct ClusterOptions {
   NodeId self{0};
-  uint32_t nodes = 1;      // at the start
+  uint32_t nodes = 1;      // how many the job has at its start
   uint32_t max_nodes = 0;  // NodeIds are below this; 0: below `nodes`
   uint32_t workers = 1;    // on this node
   double memory_mb = 0;    // what this node may use; 0: what its machine or cgroup has
   std::string address;     // where the peers of this node reach it
-  std::string rendezvous;  // where node 0 listens
+  std::string rendezvous;  // the address at which node 0 listens
 
   // Two nodes work together only if both of these are equal. `job_summary` has one setting "key =
   // value" per line, so that an error message can name what differs. `job_hash` covers the rest of
@@ -59,8 +60,7 @@ struct ClusterOptions {
   uint64_t job_hash = 0;
   std::string job_summary;
 
-  // Distinguishes processes that claim the same NodeId, for example by process id. It must not be
-  // 0.
+  // A nonzero number, such as the process id, that distinguishes processes with the same NodeId.
   uint64_t instance = 1;
 
   Duration join_timeout = seconds(60);
@@ -83,7 +83,7 @@ struct ClusterOptions {
   // The job survives the failure of nodes, and new nodes may join.
   bool survives_failures = false;
   uint32_t min_nodes = 1;  // the fewest nodes with which the job continues
-  // The job continues even if a failure has reset rows of the model to their initial values.
+  // The job continues even if a failure has reset some parameters to their initial values.
   bool allow_row_reset = false;
   MembershipStorage membership_storage = MembershipStorage::leader;
   // How long a job that cannot continue waits for the membership store, for half of the job's nodes
@@ -92,8 +92,8 @@ struct ClusterOptions {
   TimeLimit time_limit;  // the job shuts down gracefully this long after it began or resumed
   // How long a failed link may take to recover if both its ends are running.
   Duration link_patience = seconds(1);
-  Duration connect_patience = seconds(10);  // how long the first connection to a member may take
-  // How many of this node's other state machines, such as that of the parameter tables, must report
+  Duration connect_patience = seconds(10);  // how long the first connection to a peer may take
+  // How many of this node's other state machines, such as that of the parameter server, must report
   // that they are ready before work starts.
   uint32_t state_machines = 0;
   // The node first loads its training data, and signals with a Prepared event that it has done so.

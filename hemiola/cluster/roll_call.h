@@ -17,10 +17,10 @@
 //    node. In that case at least one member besides the caller must have lost contact with it.
 //    If these conditions do not hold, the caller waits until no link has failed or recovered for
 //    the time ClusterOptions::link_patience.
-//  - The caller also waits that long before it removes the neighbour of a node that has just gone,
-//    because answers that were sent under the previous membership may hide that others still reach
-//    that neighbour. Removing both would lose parameters, because each node's share of the model is
-//    backed up on the next node in the list.
+//  - Each node's share of the model is backed up on the next node in the membership, so removing
+//    two *neighbours* in that list loses parameters. The caller therefore also waits for that time
+//    before it removes the neighbour of a node that has just gone. Answers that were sent under the
+//    previous membership may hide that others still reach that neighbour.
 //  - It does not choose between the two ends of a failed link while other links are still being
 //    opened (peer_connections.h), because those may fail too and show which end is at fault.
 //  - Before it removes both a node and the holder of its backups, it gives them longer to return.

@@ -99,7 +99,8 @@ class ClusterStateMachine : public StateMachine {
   // Sets ClusterOptions::busy_allowance, the time for which a healthy node may be too busy to send
   // heartbeats. It depends on the size of the model, and so is not known at first.
   void set_busy_allowance(Duration time) { options_.busy_allowance = time; }
-  // Sets how long a worker of this node has waited for others so far. Heartbeats carry the value.
+  // Sets how long this node's workers have waited for others so far, on average. Heartbeats carry
+  // the value to the leader.
   void set_waited(Duration own) { status_.set_waited(options_.self, own); }
   // How long the workers of each member have waited. Empty unless this node is the leader and the
   // workers are running.
@@ -161,6 +162,7 @@ class ClusterStateMachine : public StateMachine {
   // Events, timers and heartbeats: state_machine.cc.
   void on_timer(uint64_t tag, Instant now, Outbox& out);
   void on_message(const Envelope& message, Instant now, Outbox& out);
+  // Handles the messages that only the leader may send. Returns false if the message is invalid.
   bool on_leader_message(const Envelope& message, Instant now, Outbox& out);
   // These two handle the messages of SumTree: a child's partial sum, and the total from the parent.
   // They return false if the message is invalid.
@@ -177,8 +179,9 @@ class ClusterStateMachine : public StateMachine {
   void begin(Instant now, Outbox& out);
   void tick(Instant now, Outbox& out);
   Heartbeat next_heartbeat(Instant now);
-  // Whether this node now exchanges heartbeats with all others, as even a large job does while
-  // something is wrong.
+  // Whether this node now exchanges heartbeats with all others. That is always so in a small job
+  // and on the leader. Other nodes of a large job do it only outside the phase `running`, or while
+  // a link has failed or its heartbeats are late.
   bool is_on_alert(Instant now) const;
   // Tells the failure detector from whom to expect heartbeats, and returns those peers.
   std::vector<NodeId> choose_heartbeat_peers(Instant now);
@@ -213,7 +216,8 @@ class ClusterStateMachine : public StateMachine {
   void on_link_report(NodeId from, Generation generation, const Heartbeat& heartbeat, Instant now,
                       Outbox& out);
   void review_links(Instant now, Outbox& out);
-  // Sends a heartbeat at once to the peers whose links have changed and to the roll call's holder.
+  // Sends a heartbeat at once to the peers whose links have changed, and to the longest-serving
+  // member that this node reaches, because that member holds the roll call.
   void announce_links(std::set<NodeId> changed, Instant now, Outbox& out);
   void end_roll_call(Instant now, Outbox& out);
   void act_on_roll_call(const Survivors& survivors, const LinkReport& own, Instant now,

@@ -31,15 +31,17 @@ class StoreMonitor {
   bool has_seen_membership() const { return has_seen_membership_; }
   // True if the membership has been absent for longer than running nodes need to store it again.
   bool is_membership_gone(Instant now) const;
+  // Forgets since when the membership has been absent.
   void clear_absence() { absent_since_.reset(); }
 
   bool belongs_to_other_run() const { return belongs_to_other_run_; }
   void set_belongs_to_other_run(bool other) { belongs_to_other_run_ = other; }
 
   // Chooses the generation (the number of a membership) under which node `self` stores a lost
-  // membership again. `last` is the latest generation that the node knows. The result is larger
-  // than any generation that the store may have held after `last` without the node noticing, and no
-  // other node chooses the same one.
+  // membership again. `last` is the latest generation that the node knows. The result is a multiple
+  // of 1000 above `last`, in order to skip generations that the store may have held without the
+  // node noticing. No other node chooses the same result, because the multiples are divided among
+  // the `max_nodes` nodes that the job may have.
   Generation next_restore_generation(NodeId self, uint32_t max_nodes, Generation last);
 
  private:

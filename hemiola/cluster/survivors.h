@@ -6,13 +6,15 @@
 // Instead one node, the *deciding node*, makes the choice once, from the reports of all nodes that
 // it can reach:
 //
-//  1. A node that has no good link to any reachable node is unreachable, and is removed.
+//  1. A node to which none of the reporting nodes has a good link is *unreachable*, and is removed.
 //  2. If failed links remain, one end of each is removed. In order of importance, the choice keeps
-//     a quorum (see below), does not remove two neighbours in the membership (the members form a
-//     ring, in which each holds the backup of the previous one's *rows*, its part of the
-//     model's parameters), removes few nodes, and keeps the deciding node and the oldest members.
+//     a quorum (see below), does not remove two neighbours in the membership, removes few nodes,
+//     and keeps the deciding node and the oldest members.
 //
-// For example, if the links from node 0 to nodes 2 and 3 have failed, but node 1 hears everybody,
+// Neighbours matter because each member stores some *rows* of the model's parameters, and the next
+// member in the list holds their backup. The list is a ring, so the first member follows the last.
+//
+// For example, if the links from node 0 to nodes 2 and 3 have failed, but all links of node 1 work,
 // only node 0 is removed.
 //
 // The deciding node has no report from the nodes that it cannot reach, so it cannot see the links
@@ -58,7 +60,8 @@ struct Survivors {
   // see.
   bool waiting_may_save_rows = false;
   // A node is removed although its neighbour in an earlier membership is removed too, or has gone
-  // since the members last trained. That also loses rows.
+  // since the members last trained. That also loses rows. False if two current neighbours are
+  // removed.
   bool follows_its_neighbour = false;
   uint32_t staying = 0;           // members that are not removed
   uint32_t possibly_running = 0;  // members that are not known to have ended

@@ -14,7 +14,8 @@
 
 namespace hemiola {
 
-// The reason with which a job ends if only newly joined nodes are left.
+// The reason with which a job ends if the only nodes left are new ones, which do not have the model
+// yet.
 inline constexpr const char* kModelIsLost = "all nodes that had the trained model are lost";
 // The beginning of the reason when some nodes (one *side* of a network partition) have lost contact
 // with the rest, and cannot know whether the rest continue without them.
@@ -37,7 +38,8 @@ Verdict judge_failure(const Failed& failed, NodeId from, NodeId judge);
 bool is_retryable(const Failed& failed);
 
 // Describes how the training data of `node` differ from those of `self`, given their fingerprints
-// (hashes and sizes) `there` and `here`. The result is empty if no difference is known.
+// (hashes and sizes) `there` and `here`. It also reports nodes that have the same data but have
+// chosen different methods of synchronisation. The result is empty if no difference is known.
 std::string judge_data(NodeId node, const DataFingerprint& there, NodeId self,
                        const DataFingerprint& here);
 

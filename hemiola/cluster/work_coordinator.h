@@ -3,10 +3,10 @@
 // computes sums of numbers that all workers contribute (an all-reduce), ends each pass over the
 // data, notices when all workers have finished, and measures how long the job has run.
 //
-// Its state is rebuilt whenever the set of nodes changes, from the *progress logs* (records of
-// finished blocks and passes, progress_log.h) that the nodes send in their Ready messages, so a new
-// leader needs nothing from the old one. It never ends the job: it returns errors to its owner, the
-// Coordinator, which does.
+// Its state is rebuilt whenever the set of nodes changes. Each node then reports in a Ready message
+// that it can work again, and includes its *progress log*, a record of the finished blocks and
+// passes (progress_log.h). A new leader therefore needs nothing from the old one. This class never
+// ends the job: it returns errors to its owner, the Coordinator, which does.
 #pragma once
 
 #include <deque>
@@ -68,9 +68,10 @@ class WorkCoordinator {
   // Returns true once all workers have finished.
   bool on_finished(WorkerId worker, Instant now);
 
-  // Refuses requests for blocks until the workers have completed the next of the sums with which
-  // they try to end a pass. If a block was refused while some were left, that sum does not end the
-  // pass.
+  // Interrupts the current pass by refusing requests for blocks. Workers that get no block try to
+  // end the pass, which they do by contributing to a sum, and the pause lasts until that sum is
+  // complete. If a request was refused although blocks were left, the pass does not end with that
+  // sum.
   void pause() { paused_ = true; }
   // Assigns no more blocks, under this membership or a later one, so that the workers finish.
   void stop(Outbox& out);

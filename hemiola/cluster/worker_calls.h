@@ -52,9 +52,10 @@ class WorkerCalls {
   // calls.
   void on_job_over(bool ok, Outbox& out);
 
-  // Calls of workers. request_blocks() asks the leader for work, whereas take_fixed_block() takes
-  // it from a share that was assigned in advance. reduce() sums over all workers, and finish() says
-  // that a worker has done all its work. Messages and completed calls are appended to `out`.
+  // Calls of workers. request_blocks() asks the leader for work. take_fixed_block() instead takes
+  // the next of the blocks that were assigned to the worker in advance, or none if
+  // `job_is_stopping`. reduce() sums over all workers, and finish() says that a worker has done all
+  // its work. Messages and completed calls are appended to `out`.
   // REQUIRES: start_work() was called under the current membership.
   void request_blocks(NextBlock& call, Instant now, Outbox& out);
   void take_fixed_block(NextBlock& call, bool job_is_stopping, Outbox& out);
@@ -87,6 +88,8 @@ class WorkerCalls {
   };
 
   NodeId leader() const { return membership_.members[0].node; }
+  // Adds finished blocks to the progress log, and reports them to the leader and to the second node
+  // of the membership.
   void report_done(uint32_t pass, std::vector<BlockDone>& done, Outbox& out);
   std::string describe_wait(const ClusterCall& call, const Heartbeat& leader_status) const;
 
@@ -101,7 +104,9 @@ class WorkerCalls {
 
   std::vector<PendingCall> pending_;  // in order of posting
   std::map<WorkerId, FixedShare> fixed_shares_;
-  std::shared_ptr<const BlockPlan> plan_;  // the latest list of blocks, kept to hash it only once
+  // Every request for blocks carries a hash of the list of all blocks. The latest list is kept, so
+  // that it is hashed only once.
+  std::shared_ptr<const BlockPlan> plan_;
   uint64_t plan_hash_ = 0;
 };
 

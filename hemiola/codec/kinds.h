@@ -14,7 +14,7 @@ namespace hemiola {
 //   value is rounded up or down at random to one of 2^bits - 1 levels between plus and minus the
 //   largest magnitude in its bucket. That magnitude never exceeds the bucket's Euclidean norm, so
 //   the bounds of QSGD hold (Alistarh, Grubic, Li, Tomioka, Vojnovic: QSGD, NIPS 2017, theorem
-//   3.2), and fewer levels than with that norm are wasted on values that do not occur.
+//   3.2). QSGD itself scales by the norm, which wastes more levels on values that do not occur.
 // - 1 bit: the signs, times the mean magnitude of the bucket. Karimireddy, Rebjock, Stich, Jaggi:
 //   Error Feedback Fixes SignSGD (ICML 2019).
 //

@@ -1,8 +1,8 @@
-// The settings of the *engine*, Hemiola's training library, for one job as typed values. They are
-// the sections [job], [sync], [cluster] and [checkpoint] of the job's configuration. An
-// *application*, which is a program built on the engine, may add settings of its own. It sees those
-// of the engine only through EngineSettings (hemiola/engine_settings.h), which fills this struct
-// in, so that the engine's internal option types can stay private.
+// One job's settings for the *engine*, which is Hemiola's training library. They are the sections
+// [job], [sync], [cluster] and [checkpoint] of the job's configuration, parsed into typed values.
+// An *application*, which is a program built on the engine, may add settings of its own. It sees
+// those of the engine only through EngineSettings (hemiola/engine_settings.h), which fills in an
+// EngineConfig, so that the engine's internal option types can stay private.
 #pragma once
 
 #include <algorithm>

@@ -28,7 +28,7 @@ struct SyncOptions {
   // `exact` does not. `chosen` leaves the choice to complete().
   enum class Updates : uint8_t { chosen, exact, lockfree };
 
-  // Empty, `chosen` or 0 until complete() fills them in.
+  // complete() fills in those of the next five fields that are still empty, `chosen` or 0.
   std::optional<Scheme> scheme;          // how workers synchronise (config/scheme.h)
   std::optional<Placement> placement;    // which nodes hold and cache a row
   std::optional<SamplingRule> sampling;  // how negative samples are drawn

@@ -2,15 +2,20 @@
 //
 // Schedulers, scripts and the Python package all act on the exit code, so 0 must mean exactly one
 // thing: the job has done all its work, and its model has no NaN or infinity and is completely
-// saved. A node's state machines report the end of a job as a JobOver (core/state_machine.h). It
-// has `ok` unless something failed, and `early` if the job is unfinished but can be resumed. Its
-// flags `fenced`, `left` and `alone` say that only this node ends, as described at the exit codes
-// of the same names below. A report of complete success can be trusted, because:
+// saved.
+//
+// A node's state machines report the end of a job as a JobOver (core/state_machine.h). Its flag
+// `ok` is set unless something failed, and `early` is set if the job is unfinished but can be
+// resumed. The flags `fenced`, `left` and `alone` say that only this node ends, for the reasons
+// given at kFencedStatus, kLeftStatus and kAloneStatus below.
+//
+// A report of complete success can be trusted, because:
 //  - workers check the model and save it before they report that they have finished;
 //  - the job fails if parameters that were lost with failed nodes had to be reset to initial
 //    values, unless the user allowed that;
 //  - a node that missed the end reads the outcome from the service (such as etcd) that stores the
 //    list of the job's nodes.
+//
 // Every way of running a job passes its JobOver to the functions below. docs/reference/endings.md
 // is the description for users.
 #pragma once
@@ -26,7 +31,7 @@ inline constexpr int kEarlyStatus = 130;  // unfinished, because somebody asked 
 
 // Only for a node's report to Hemiola's own launcher (the supervisor process that starts the
 // nodes), which decides whether to replace the node.
-inline constexpr int kFencedStatus = 3;  // the others removed it and continue
+inline constexpr int kFencedStatus = 3;  // the other nodes removed it from the job, and continue
 inline constexpr int kLeftStatus = 4;    // it left gracefully; the job continues
 inline constexpr int kAloneStatus = 5;   // one of its workers failed; the others continue
 

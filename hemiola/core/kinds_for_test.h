@@ -1,7 +1,7 @@
 // Message kinds (the numbers that identify the type of a message; core/message.h) for the toy
-// protocols of tests. A test node runs such a protocol in place of that of the parameter server, so
-// these numbers are in the range that is delivered to the parameter server. No real protocol uses
-// them.
+// protocols of tests. A test node runs a toy protocol instead of the parameter server, so these
+// numbers are in the range of kinds that a node delivers to its parameter server. No real protocol
+// uses them.
 #pragma once
 
 #include "hemiola/core/message.h"

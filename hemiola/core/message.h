@@ -44,7 +44,7 @@ enum class Kind : uint16_t {
   // part of the training data that is assigned to one worker.
   join = 0x0101,         // a node asks to join the job
   membership = 0x0102,   // the leader's list of the job's nodes
-  ready = 0x0103,        // a node has its links and its state
+  ready = 0x0103,        // a node has its links and its part of the model
   start = 0x0104,        // all nodes are ready, so work continues
   heartbeat = 0x0105,    // the sender is alive
   failed = 0x0106,       // a node reports a failure that may end the job
@@ -69,13 +69,14 @@ enum class Kind : uint16_t {
   chunk_mean = 0x0303,     // all-reduce: the mean of a chunk
   average_acked = 0x0305,  // only acknowledges messages
   chunk_taken = 0x0306,    // the sender has processed a chunk
-  // Averaging with the neighbours in a graph.
+  // Averaging with the neighbours in a graph. If rounds may go ahead without slow workers, they are
+  // grouped into cycles, in each of which every edge of a spanning tree is used for averaging.
   mix = 0x0310,           // the sender's values of a chunk
   skip = 0x0311,          // the sender misses this round
   done = 0x0312,          // the sender takes part in this round
   close = 0x0313,         // no further worker may join this round
-  subtree_used = 0x0314,  // all edges in a subtree of the spanning tree have been used
-  cycle = 0x0315,         // all edges of that tree have been used, so the count starts again
+  subtree_used = 0x0314,  // all edges in the sender's subtree have been used in this cycle
+  cycle = 0x0315,         // all edges of the tree have been used, so a new cycle begins
   ask_ended = 0x0317,     // asks whether all workers have finished the earlier rounds
   ended = 0x0318,         // the answer to ask_ended
   // Gossip between pairs of workers, and push-sum.
@@ -91,7 +92,7 @@ enum class Kind : uint16_t {
   block_delta = 0x0343,   // the correction that leads to the block's mean
   trade = 0x0344,         // the group will average with another group
   block_mean = 0x0345,    // a group's mean of a block, for the other group
-  regroup = 0x0346,       // a new division into groups, for the groups' coordinators
+  regroup = 0x0346,       // a new division into groups, for the first worker of each group
   speeds = 0x0347,        // the step time of each member
   drained = 0x0348,       // tells a member without data that nothing is in flight
   regrouped = 0x034a,     // the new division into groups, for the members
@@ -126,10 +127,10 @@ enum class Kind : uint16_t {
   local_step_plan = 0x0541,       // the node's micro-batches in such a step
 
   // Collects the measurements of all nodes, and synchronises their clocks (record/state_machine.h).
-  process_record = 0x0601,
-  record_update = 0x0602,
-  time_request = 0x0603,
-  time_reply = 0x0604,
+  process_record = 0x0601,  // all measurements of one process
+  record_update = 0x0602,   // what has changed in them since the last message
+  time_request = 0x0603,    // a node asks the leader for its time
+  time_reply = 0x0604,      // the answer to time_request
 };
 
 constexpr StateMachineId machine_of(Kind kind) {

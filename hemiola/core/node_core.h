@@ -43,7 +43,7 @@ class EventObserver {
  public:
   virtual ~EventObserver() = default;
   virtual void before_event(const Event& event, Instant now) = 0;
-  // `sends` has the event's messages, but only those to other nodes, and `completions` has the
+  // `sends` has the messages to other nodes that the event has caused, and `completions` has the
   // workers' requests (*calls*) that it has completed. The observer may add timing data to a
   // message (Outbox::Send::trace), and note which request has led to a completion (Call::cause).
   virtual void after_event(std::span<Outbox::Send> sends, std::span<Call* const> completions) = 0;

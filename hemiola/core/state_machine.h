@@ -101,9 +101,9 @@ struct Prepared {
   uint64_t examples = 0;                      // in the data
   ErrorCode code = ErrorCode::invalid_input;  // of the error
   // How many state machines keep the model, and must be ready before work starts. That depends on
-  // the method by which workers synchronise the model. If the method was chosen only after loading,
-  // this replaces the configured number (ClusterOptions::state_machines), and otherwise it is 0.
-  // Nodes compare it too.
+  // the method by which workers synchronise the model. The field is 0 unless the method was chosen
+  // only after loading, in which case it replaces the configured number
+  // (ClusterOptions::state_machines). Nodes check that they agree on it, as with the digest.
   uint32_t state_machines = 0;
 };
 // The user or the system asks this node, or the whole job, to shut down gracefully.
@@ -114,8 +114,8 @@ struct LeaveAsked {
   bool may_wait = false;
 };
 // The current content of the membership store, the service that records which nodes belong to the
-// job. A membership is a list of these nodes. Its `generation` is its sequence number, and 0 means
-// that there is no membership yet.
+// job. These nodes are the *members*, and their list is the *membership*. Its `generation` is its
+// sequence number, and 0 means that there is no membership yet.
 struct MembershipStored {
   Membership membership;
 };
@@ -219,7 +219,7 @@ struct Outbox {
     Kind kind{};
     Bytes body;
     StreamHead stream{};   // sequence numbers for resending; delivered as Envelope::stream
-    MessageTrace trace{};  // timing for measurements; set by EventObserver (core/node_core.h)
+    MessageTrace trace{};  // timing for profiling; set by EventObserver (core/node_core.h)
   };
   // A timer, which causes TimerFired{target, tag} at the time `when`.
   struct Wake {

@@ -1,9 +1,9 @@
 // Encodes and decodes message bodies as packed little-endian values.
 //
 // A body comes from the network and may be truncated or malformed, but a check after every field
-// would bury the decoders. A Reader therefore never throws and never reads past its end. After the
-// first read that does not fit, all reads return zeros and ok() is false, so a decoder reads
-// everything and checks once:
+// would make decoders hard to read. A Reader therefore never throws and never reads past its end.
+// After the first read that does not fit, all reads return zeros and ok() is false, so a decoder
+// reads everything and checks once:
 //
 //   Reader in(body);
 //   const auto key = in.get<Key>();

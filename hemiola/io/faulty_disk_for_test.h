@@ -30,8 +30,8 @@ enum class Fault : uint8_t {
   stays_full,  // this call and all later ones fail with ENOSPC
 };
 
-// Numbers the calls that change or sync the disk, from 0. They return 0 or an errno value.
-// Thread safety: all calls from any thread.
+// The calls that change or sync the disk are numbered from 0. Each returns 0 or an errno value.
+// Thread safety: any thread may call any method.
 class FaultyDisk final : public FileStore {
  public:
   struct Plan {
@@ -192,7 +192,7 @@ class FaultyDisk final : public FileStore {
   mutable Random random_;
   mutable uint64_t calls_ = 0;
   mutable bool dead_ = false;                         // a crash has occurred
-  mutable std::map<std::string, uint64_t> unsynced_;  // by file: its durable bytes
+  mutable std::map<std::string, uint64_t> unsynced_;  // by file: how many bytes are durable
   mutable std::map<std::string, std::vector<std::function<void()>>> undo_;  // by folder
 };
 

@@ -15,7 +15,7 @@ struct OptimizerKernels {
   static const OptimizerKernels baseline, avx2, avx512;
 
   // The hyperparameters, taken from RowOptimizer and OptimizerStep. Only Adam uses `step_size`,
-  // which is the learning rate multiplied by its bias correction.
+  // which is the learning rate multiplied by Adam's bias correction.
   struct Constants {
     float learning_rate, step_size, weight_decay, epsilon, beta1, beta2;
   };

@@ -24,6 +24,7 @@ class SimdTest : public testing::TestWithParam<Simd> {
   }
 };
 
+// Runs each test of `Suite`, a fixture derived from SimdTest, once for each instruction set.
 #define HEMIOLA_FOR_EVERY_SIMD(Suite)                                                              \
   INSTANTIATE_TEST_SUITE_P(Simd, Suite, testing::Values(Simd::baseline, Simd::avx2, Simd::avx512), \
                            Suite::name_of)

@@ -27,14 +27,14 @@ inline constexpr const char* kControlFdVariable = "HEMIOLA_CONTROL_FD";
 
 struct NodeOrder {
   std::vector<EngineConfig::Named> settings;  // as the user wrote them, without defaults
-  Flags flags;                                // which run this is, what to print, faults to inject
+  Flags flags;                                // output folder, what to print, faults for tests
   NodePlace place;                            // the node's number, addresses and secret
   std::string name;                           // of the job
-  uint32_t nodes = 1;                         // at the start of the job
+  uint32_t nodes = 1;                         // how many there are at the start of the job
 
-  // These two are for whoever starts the process, which on another host is a wrapper process that
-  // ssh runs there (remote_link.h).
-  bool user_program = false;  // it runs a user's own program, not a built-in model
+  // These two are needed to start the node's process. On another host, a wrapper process that ssh
+  // runs there does that (remote_link.h).
+  bool user_program = false;  // the node runs a user's own program, not a built-in model
   Environment environment;    // variables to add, such as RANK
 };
 

@@ -8,7 +8,7 @@
 //   'j'                            it joins the job, and must later report an outcome
 //   'f'                            it has seen the end of the job and is writing its results
 //   'r' status code size reason    its outcome (NodeOutcome); `status` and `code` take one byte
-//                                  each, `size` four bytes, and `reason` `size` bytes of text
+//                                  each, and `size` (four bytes) is the length of the text `reason`
 //
 // A node that was started over ssh has no connection back to the supervisor. A wrapper process on
 // the node's host (remote_link.h) then receives the outcome and passes it on as an exit code from a
@@ -28,8 +28,9 @@ namespace hemiola {
 inline constexpr char kJoinedMessage = 'j';
 
 struct NodeOutcome {
-  // Says which of the above has happened, or that the job was stopped early or may be retried. The
-  // values are those of exit_status_for_launcher() in core/exit_status.h.
+  // Says whether the node has finished the job, has left, was removed or has failed, or that the
+  // job was stopped early or may be retried. The values are those of exit_status_for_launcher() in
+  // core/exit_status.h.
   int status = kFailedStatus;
   ErrorCode code = ErrorCode::job_failed;  // the specific cause, if one is known
   std::string reason;                      // of a failure; it is printed, but never interpreted
@@ -48,6 +49,7 @@ class NodeReports {
  public:
   void append(std::string_view bytes);
 
+  // Whether the node has sent 'j', and whether it has sent 'f' or an outcome.
   bool joined() const { return joined_; }
   bool finishing() const { return finishing_ || outcome_; }
   // Only the first outcome counts.

@@ -77,9 +77,9 @@ class NodeProcess {
   // Returns true once, when the process has ended. Does not block.
   bool reap();
 
-  // As of the last read_reports(). joined() means that the node has joined the job. Over ssh only
-  // the outcome is known, and only after the end. finishing() means that the node has seen the end
-  // of the job and is writing its results.
+  // As of the last read_reports(). joined() means that the node has joined the job, and is always
+  // true for a built-in node. finishing() means that the node has seen the end of the job and is
+  // writing its results. Over ssh only the outcome is known, and only after the process has ended.
   bool joined() const { return !user_program_ || reports_.joined(); }
   bool finishing() const { return reports_.finishing(); }
   const std::optional<NodeOutcome>& outcome() const { return reports_.outcome(); }

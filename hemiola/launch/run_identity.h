@@ -1,8 +1,8 @@
 // Identifies a run (one execution of a job) by the folder that it writes to and the checkpoint that
 // it resumes from.
 //
-// One process decides this for all nodes. Hemiola's own launcher, the supervisor, passes the
-// decision on to each node that it starts. Under an external launcher such as Slurm, node 0
+// One process decides this for all nodes. Hemiola's own launcher process, the supervisor, passes
+// the decision on to each node that it starts. Under an external launcher such as Slurm, node 0
 // decides, and the others receive the decision with the list of the job's nodes, so the nodes need
 // not share a file system.
 #pragma once
@@ -15,10 +15,10 @@
 namespace hemiola {
 
 // Serialises the fields of `flags` (a node's launch options) that identify the run: its folder, its
-// random id, where it resumes, and the reason if it cannot begin. Despite the name, the result is
-// binary.
+// random id, where it resumes, and the error message if it cannot begin. The string holds binary
+// data.
 std::string encode_run_identity(const Flags& flags);
-// The inverse of encode_run_identity(). Returns false if the text is malformed.
+// The inverse of encode_run_identity(). Returns false if `text` is malformed.
 bool decode_run_identity(const std::string& text, Flags& flags);
 
 // Where this run's checkpoints are: in the run's folder, or under the folder that the setting

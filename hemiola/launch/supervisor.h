@@ -13,13 +13,16 @@
 //
 //   - The job has finished or was stopped early: the supervisor waits for the other processes, and
 //     kills those that are not in the membership.
-//   - The node has left on request: it does nothing.
-//   - The process was killed, or the other nodes have removed it from the membership: it starts a
-//     replacement, unless several processes of this node in a row have failed soon after starting.
+//   - The node has left on request: the supervisor does nothing.
+//   - The process was killed, or the other nodes have removed it from the membership: the
+//     supervisor starts a replacement, unless several successive processes of the node have failed
+//     soon after starting.
 //   - The process was started to join the running job and has failed, or one of its workers has
-//     thrown an exception that concerns only this node: it lets the job continue without the node.
-//   - The process was the last member: it restarts all nodes from the newest checkpoint.
-//   - Any other failure: it gives the others a moment to report their errors, and then kills them.
+//     thrown an exception that concerns only this node: the job continues without the node.
+//   - The process was the last one in the membership: the supervisor restarts all nodes from the
+//     newest checkpoint.
+//   - Any other failure: the supervisor gives the other processes a moment to report their errors,
+//     and then kills them.
 //
 // The first SIGINT, SIGTERM, SIGHUP or SIGUSR1 asks the nodes to shut down gracefully; a second one
 // kills them. Every decision is based on structured reports of how a node has ended, exit statuses
@@ -42,9 +45,10 @@ using FindCheckpoint = std::function<ResumeFlags()>;
 
 // Runs the job with config.cluster.nodes processes and returns its exit code, after printing the
 // reasons for a failure. `flags` are the command-line options, which say where the run's results
-// go, how much to print and which faults to inject for testing. The function leaves no process,
-// socket or temporary folder behind, and the four signals above stay blocked. Throws Error.
-// REQUIRES: this process has no other thread.
+// go, how much to print and which faults to inject for testing. `options` says which program the
+// nodes run, and on which hosts. The function leaves no process, socket or temporary folder behind,
+// and the four signals above stay blocked. Throws Error. REQUIRES: this process has no other
+// thread.
 int supervise(const EngineConfig& config, const Flags& flags, const LaunchOptions& options,
               const FindCheckpoint& newest);
 

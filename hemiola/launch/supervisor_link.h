@@ -12,7 +12,7 @@
 //   }
 //
 // A launched process takes part in one job. It receives one *order*, the supervisor's message with
-// the job's settings, and only one call of report() counts.
+// the job's settings, and only its first call of report() counts.
 #pragma once
 
 #include <exception>
@@ -50,7 +50,7 @@ class SupervisorLink {
   void report(const std::exception& error);
 
  private:
-  bool has_joined_ = false;
+  bool has_joined_ = false;  // of_this_process() has returned this object
   const int fd_;
   const NodeOrder order_;
 };

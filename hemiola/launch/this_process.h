@@ -8,7 +8,7 @@
 
 namespace hemiola {
 
-double process_cpu_seconds();  // of all threads, in the kernel too
+double process_cpu_seconds();  // of all threads, including their time in the kernel
 double thread_cpu_seconds();   // of the calling thread
 double resident_bytes();       // the physical memory that this process occupies
 uint32_t usable_cores();       // those in its CPU affinity mask; 0 if that is unknown

@@ -39,6 +39,7 @@ class EtcdForTest {
   EtcdForTest(const EtcdForTest&) = delete;
   EtcdForTest& operator=(const EtcdForTest&) = delete;
 
+  // The URLs at which clients reach the members, separated by commas.
   std::string endpoints() const {
     std::string all;
     for (size_t i = 0; i < members_; ++i) all += (i == 0 ? "" : ",") + urls_[2 * i];

@@ -7,14 +7,18 @@
 //  24  u32 number in the stream                28  u32 last number acknowledged
 //  32  u32 time of sending  36  u32 age of the cause  40  u16 its node  42  u16 its worker
 //
-// The kind is the type of the message. The generation is a number that grows whenever the job's set
-// of nodes changes. The third line (StreamHead) has the message's sequence number, and that of the
-// last message received from the other node, so that lost messages can be resent after a
-// reconnection (core/streams.h). The fourth line (MessageTrace in core/message.h) serves only to
-// measure who has waited for whom. The *cause* is the request of a worker that began the chain of
-// messages to which this one belongs, and its age is the time from that request to the sending. All
-// numbers are little-endian. The header check covers the other 42 bytes: it detects garbage before
-// the parser relies on the length.
+// All numbers are little-endian. The kind is the type of the message. The generation is a number
+// that grows whenever the job's set of nodes changes. The header check is a checksum of the other
+// 42 bytes, which detects garbage before the parser relies on the length.
+//
+// The fields at offsets 24 and 28 (StreamHead) are the message's sequence number and that of the
+// last message received from the other node. They allow lost messages to be resent after a
+// reconnection (core/streams.h).
+//
+// The fields from offset 32 on (MessageTrace in core/message.h) serve only to measure who has
+// waited for whom. The *cause* is the worker's request that began the chain of messages to which
+// this one belongs. The header has the time from that request to the sending (its age), and the
+// node and worker that made it.
 #pragma once
 
 #include <array>

@@ -32,7 +32,7 @@ struct LinksOptions {
   Identity identity;  // what this node says and proves about itself in the handshake
   TlsSettings tls;
   size_t max_frame_bytes = size_t{256} << 20;  // the limit for the body of a message
-  // The most that is queued for a peer that is still being dialled.
+  // The most that is queued for a peer that is still being dialled. Further messages are dropped.
   size_t high_water_bytes = size_t{64} << 20;
   size_t max_strangers = 64;
   int hello_ms = 5'000;  // how long the handshake, which authenticates a connection, may take
@@ -110,6 +110,7 @@ class Links {
   static constexpr uint64_t kListener = 0;  // the token of the listening socket
   static constexpr Instant kNever{INT64_MAX};
 
+  // Registers a new connection. `where` describes its other end, for error messages.
   Connection& open(Fd fd, bool tcp, Handshake handshake, std::string where, Instant now);
   void accept_waiting(Instant now);
   // Evicts strangers until there is room for another. Returns false if none may be evicted.
@@ -125,6 +126,8 @@ class Links {
   void commit(Connection& connection, Instant now);
   // The link can carry messages: sends those that have waited, and tells the sink.
   void up(Connection& connection, Instant now);
+  // Reads messages and passes each to arrived(). `to_the_end` says that the socket has reported a
+  // hang-up, so reading continues even after a short read.
   void receive(Connection& connection, bool to_the_end, Instant now);
   void arrived(Connection& connection, Envelope&& envelope);
   // Gives the sink an empty heartbeat from the peer when a large message that is still arriving has
@@ -134,16 +137,21 @@ class Links {
   std::vector<WaitingMessage> take_waiting(Peer& peer);
   void flush(Connection& connection);
   void update_backlog(Connection& connection);
+  // Marks the connection as broken, for settle(). `retry` says that dialling again may help.
   void fail(Connection& connection, std::string why, bool retry);
   void remove_connection(Connection& connection, Instant now);
+  // Drops the messages that wait for the peer, and tells the sink that the peer is lost.
   void lost(PeerLost loss);
   // connect() has failed with the system's error number `error`.
   void on_connect_failed(NodeId peer, int error, Instant now);
   void retry_dial(NodeId peer, std::string why, Instant now);
+  // Gives up dialling and reports the peer as lost. `refusal` is set if the handshake has failed in
+  // a way that retrying cannot fix.
   void end_dial(NodeId peer, const std::string& why,
                 std::optional<ErrorCode> refusal = std::nullopt);
   void want_tick(Instant when) { next_tick_ = std::min(next_tick_, when); }
   bool wants_tls(const SocketAddress& other) const;
+  // Logs that a connection was refused before it had authenticated itself.
   void stranger_failed(const Connection& connection);
 
   const LinksOptions& options_;

@@ -140,8 +140,8 @@ class Node final : private LinkSink {
   // Joins the workers that stop_workers() has told to stop, and tells the state machines that they
   // have stopped. This ends the phase that parting_ describes.
   void end_parting();
-  // Cancels the timers of the state machines that are created anew for each membership, such as
-  // those that synchronise the model, which is the *shared state* of the nodes.
+  // Cancels the timers of the state machines that are created anew for each membership. They
+  // include those that synchronise the model (the state that the nodes share).
   void forget_timers_of_shared_state();
   void take_external_events();
   bool halted() const { return over_ || parting_; }

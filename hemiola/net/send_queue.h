@@ -39,14 +39,15 @@ class SendQueue {
     size_t size;
   };
 
-  // Copies into chunk_, the buffer for small messages. REQUIRES: size <= kChunkBytes.
+  // Appends a copy of the bytes, which it keeps in chunk_. REQUIRES: size <= kChunkBytes.
   void gather(std::span<const std::byte> bytes);
 
   std::vector<Segment> segments_;
   size_t first_ = 0;  // segments before it are sent
   size_t bytes_ = 0;
 
-  // Invariant: no segment refers to the chunk's bytes from chunk_used_ on.
+  // The current buffer for small messages. Invariant: no segment refers to its bytes from
+  // chunk_used_ on.
   std::shared_ptr<std::byte[]> chunk_;
   size_t chunk_used_ = 0;
 };

@@ -92,7 +92,7 @@ class ToyEcho : public StateMachine {
     Echo() : Call(StateMachineId::table) {}
     NodeId peer;
     Bytes body;
-    uint32_t copies = 1;  // how many times it is sent; only the last is answered
+    uint32_t copies = 1;  // how many times it is sent; only the last copy is sent back
     Bytes answer;         // the result: the payload as it came back
   };
 

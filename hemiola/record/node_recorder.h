@@ -1,15 +1,15 @@
 // Holds one node's part of the *record* of a training run, and the parts that it has collected from
 // other nodes. The record consists of measurements over time, from which the run's performance
 // report is made. Each process contributes a ProcessRecord, which has measurements for each
-// *interval* of time, and a list of *incidents*: nodes that failed, left or joined, and
-// checkpoints.
+// *interval* of time, and a list of *incidents*. An incident is a checkpoint, or a node that fails,
+// leaves or joins.
 //
-// Measurements come from three places: each worker's *meter*, which measures how it spends its time
-// (worker_meter.h); the *tracer* in the node's event loop, which measures the links and finds out
-// for whom a worker has waited (message_tracer.h); and the run's events, such as the end of an
-// epoch. This class puts them on a common time axis, using a clock that is synchronised between the
-// nodes (the *shared* clock). The state machine in state_machine.h tells it when to do so, and
-// exchanges the results with the other nodes.
+// Measurements come from three places. Each worker has a *meter*, which measures how it spends its
+// time (worker_meter.h). The *tracer* in the node's event loop measures the connections to other
+// nodes, and finds out for whom a worker has waited (message_tracer.h). The run also reports
+// events, such as the end of an epoch. This class puts all of these on a common time axis, using a
+// clock that is synchronised between the nodes (the *shared* clock). The state machine in
+// state_machine.h tells it when to do so, and exchanges the results with the other nodes.
 #pragma once
 
 #include <deque>
@@ -33,8 +33,8 @@ struct ProcessResources {
   double memory_bytes = 0;
 };
 
-// Thread safety: the methods under "Any thread" are thread-safe, as are the meters. All others
-// belong to the node's event loop, or to one other thread once that loop has ended.
+// Thread safety: the first group of methods is thread-safe, as are the meters. All others belong to
+// the node's event loop, or to one other thread once that loop has ended.
 class NodeRecorder {
  public:
   struct Options {
@@ -45,14 +45,15 @@ class NodeRecorder {
 
   explicit NodeRecorder(Options options);
 
-  // Any thread.
+  // Any thread may call the following methods.
 
   WorkerMeter& meter(size_t worker) { return meters_[worker]; }
   Instant now() const { return now_(); }
   // Records the event if it reports metrics, a checkpoint, or that training continues after a
   // change of the set of nodes.
   void observe(const RunEvent& event);
-  // The names of the parameter tables, for reporting the rows that workers waited for most.
+  // The names of the parameter tables, so that the report can name the rows of parameters that
+  // workers waited for most.
   void set_table_names(std::vector<std::string> names);
   // Adds what is known about other processes, or about those from before the run was resumed.
   void merge(ProcessRecord process);
@@ -65,7 +66,7 @@ class NodeRecorder {
   ProcessRecord own_process();
   std::vector<ProcessRecord> other_processes();
 
-  // The event loop.
+  // Only the event loop may call the following methods.
 
   MessageTracer& tracer() { return tracer_; }
   SharedClock& clock() { return clock_; }
@@ -86,10 +87,10 @@ class NodeRecorder {
   // takes system calls.
   void measure(Instant now, bool with_resources);
   void add_incident(const Incident& incident);
-  // A change of the set of nodes has stopped this node's workers at `stopped_at`. Returns when the
-  // pause in training really began. If all workers were already blocked in requests to the node,
-  // that is when the last of them blocked, and otherwise it is `stopped_at`. Call it once per
-  // change.
+  // A change of the set of nodes has stopped this node's workers at `stopped_at`. Returns the time
+  // at which the pause in training really began. If all workers were already blocked in requests to
+  // the node, that is when the last of them blocked, and otherwise it is `stopped_at`. Call it once
+  // per change.
   Instant take_start_of_pause(Instant stopped_at);
   // The record of this process as JSON: `whole` is all of it, and `update` is what has changed
   // since the last call. Each is left empty unless it is wanted, or if nothing has been measured
@@ -127,7 +128,7 @@ class NodeRecorder {
   std::optional<Instant> origin_, started_at_;
   Instant measured_at_, resources_read_at_;
   double cpu_seconds_ = 0;  // when the resources were last read
-  // How often the process was suspended, so that it could not run, and the longest time in seconds.
+  // How often the process was suspended and could not run, and the longest suspension in seconds.
   double suspensions_ = 0, longest_suspension_ = 0;
   Duration blocked_;
 

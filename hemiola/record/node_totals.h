@@ -1,7 +1,7 @@
 // Adds up the *record* of a training run, which holds measurements of how each worker has spent its
-// time and what went over each link (record.h). There are totals for each node and for the whole
-// job. A node's totals cover all its processes, of which it has several if it was restarted. The
-// diagnosis of what has slowed the run down (diagnosis.h) is made from these totals.
+// time and of the traffic on each link between nodes (record.h). There are totals for each node and
+// for the whole job. A node's totals cover all its processes, of which it has several if it was
+// restarted. The diagnosis of what has slowed the run down (diagnosis.h) is made from these totals.
 #pragma once
 
 #include <map>
@@ -30,7 +30,7 @@ struct NodeTotals {
   WorkerUsage usage;          // the workers' seconds in each activity, and their examples and steps
   ProcessUsage process;       // CPU time, traffic and reads of parameters
   StepTimes step_times;       // how long the computing in the steps took
-  std::map<uint32_t, Peer> peers;  // by node: the time spent waiting for it, and its traffic
+  std::map<uint32_t, Peer> peers;  // by node: the time spent waiting for it, and traffic from it
 };
 
 struct JobTotals {
@@ -40,7 +40,8 @@ struct JobTotals {
   double waiting_caused_by(uint32_t node) const;
 
   std::map<uint32_t, NodeTotals> nodes;  // by the number of the node
-  NodeTotals all;                        // the whole job
+  // The whole job. Its `host`, `cores`, `uses_network` and `peers` are not set.
+  NodeTotals all;
 };
 
 }  // namespace hemiola::record

@@ -40,7 +40,8 @@ class ProcessRecorder {
   // Notes that the whole process was suspended in this range. add() then counts the workers' time
   // in it as stalled, whatever activity was measured, so call this first.
   void add_suspension(TimeRange range);
-  // These add what one worker, or the whole process, has done in `range`.
+  // These add what one worker, or the whole process, has done in `range`. `memory_bytes` is the
+  // resident size of the process; each interval keeps the largest.
   void add(TimeRange range, size_t worker, const WorkerUsage& usage);
   void add(TimeRange range, const ProcessUsage& usage, double memory_bytes = 0);
   // Adds a value of a metric, such as the loss. Ignores values that are not finite, and new names
@@ -49,8 +50,8 @@ class ProcessRecorder {
                   size_t most_names = kMaxMetrics);
   void add_incident(const Incident& incident);
   // Notes that the workers train again at `time`, after a change of the set of nodes has paused
-  // them. This sets the length of the pause in the incidents since the last call, except
-  // checkpoints.
+  // them. Each failure, departure or arrival of a node since the last call then records how long
+  // its pause has lasted.
   void end_pause(double time);
 
   Changes take_changes() { return std::exchange(changes_, {}); }

@@ -44,8 +44,7 @@ class RecordStateMachine final : public StateMachine {
   struct Options {
     NodeId self;
     // The *period* is the time between two transmissions of the record. This is its length at the
-    // start of a run. It then grows to about a second, or to several in a job of 16 or more
-    // nodes.
+    // start of a run. It then grows to a second, or to several in a job of 16 or more nodes.
     Duration shortest_period = milliseconds(50);
     // Called on the leader after each period.
     std::function<void()> on_period = {};
@@ -74,10 +73,12 @@ class RecordStateMachine final : public StateMachine {
   void on_message(const Envelope& message, Instant now, Outbox& out);
   void tick(Instant now, Outbox& out);
   void send_records(Instant now, Outbox& out);
+  // Asks the leader for its time, to synchronise this node's clock.
   void ask_for_time(Instant now, Outbox& out);
-  // The earliest time after which one of the failed members was not heard again, or else
-  // paused_at_.
+  // When this node last heard from the failed member that fell silent first. Returns paused_at_ if
+  // no member has failed.
   Instant first_silence() const;
+  // Adds to the record which nodes have failed, left and joined since the workers were stopped.
   void note_changed_members(Instant now);
   Duration period(Instant now) const;
   bool leads() const { return !collectors_.empty() && collectors_[0].node == options_.self; }

@@ -42,9 +42,10 @@ class WorkerMeter {
     std::vector<Span> spans;
     ProcessUsage row_reads;  // how many rows were local, cached or fetched
     StepTimes step_times;
-    std::vector<BlockingRow> hot_rows;  // the few rows that have blocked the worker longest
-    double fetch_seconds = 0;           // the sum over all blocking rows
-    Duration blocked;                   // communicating and waiting
+    // An estimate of the few rows that have blocked the worker longest.
+    std::vector<BlockingRow> hot_rows;
+    double fetch_seconds = 0;  // the time for which any rows have blocked it, hot or not
+    Duration blocked;          // the time spent communicating and waiting
   };
 
   // The first use of this method starts the measurement. Returns the previous activity.
@@ -64,9 +65,10 @@ class WorkerMeter {
   // Ends a step, which consists of the computing since the last end_step(), begin_micro_batch() or
   // forget_step().
   void end_step(size_t examples, Instant now);
-  // A micro-batch begins. If `optimizer_steps` whole steps have ended since the previous
-  // micro-batch, the computing in between counts as the optimizer's. `in_step` is the number of
-  // micro-batches in the new one's step.
+  // A micro-batch begins. The meter treats it as a step of its own, which end_step() ends.
+  // `optimizer_steps` is the number of whole batches that have ended since the previous
+  // micro-batch. If there are any, the computing in between counts as the optimizer's time.
+  // `in_step` is the number of micro-batches in the current batch, on all nodes together.
   void begin_micro_batch(uint64_t optimizer_steps, uint32_t in_step, Instant now);
   // Excludes the computing since the previous step from the statistics of steps. It is used at a
   // collective operation, before which a program may do other work, such as an evaluation.

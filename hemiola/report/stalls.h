@@ -17,7 +17,7 @@ namespace hemiola {
 
 class StragglerDetector {
  public:
-  // For each node, the total time that one of its workers has waited so far.
+  // For each node, the total waiting time so far, averaged over the node's workers.
   using Waited = std::map<NodeId, Duration>;
 
   // Call this a few times a second. It returns a message for the user if there is a straggler, but

@@ -46,7 +46,8 @@ struct WorkerTotals {
   WorkerStats tables;  // accesses to each table (matrix) of parameters
   // Under model averaging: how often other workers changed a replica during one of its steps.
   DelayHistogram delays;
-  // The number of averaging rounds (exchanges between workers) on this node, by why they ended.
+  // The number of averaging rounds (exchanges between workers) on this node. The key is a phrase
+  // that says why a round ended, such as "all that had work left were ready".
   std::map<std::string, uint64_t> rounds;
 
   // Adds the counters of an earlier generation. The times in `tables` that say for which node a
@@ -59,11 +60,11 @@ struct PartialEpoch {
   // The fraction of the next epoch that was trained.
   double share = 0;
   double seconds = 0;  // that this work took
-  // The checkpoint excludes this work, so that a resumed run repeats it and stays bit-identical.
+  // The last checkpoint excludes this work, so a resumed run repeats it and stays bit-identical.
   bool again = false;
   // The saved model includes this work.
   bool saved = false;
-  // Of the saved model; empty if evaluating it would have taken too long.
+  // The metrics of the saved model; empty if evaluating it would have taken too long.
   std::vector<Metric> metrics;
 };
 
@@ -75,6 +76,7 @@ struct RunTotals {
   double ns_per_example = 0;  // typical computing time of a worker for one example
   uint64_t bytes_sent = 0;
   uint64_t messages = 0;
+  // How often the set of nodes has changed, or the rows were redistributed among the nodes.
   uint64_t membership_changes = 0;
   History::Counts history;  // how many nodes and rows were lost, and similar counts
   // The run was asked to stop and has shut down gracefully.
@@ -82,7 +84,7 @@ struct RunTotals {
   PartialEpoch beyond;  // the work after the last complete epoch
   WorkerStats tables;
   DelayHistogram delays;                   // as in WorkerTotals
-  std::map<std::string, uint64_t> rounds;  // averaging rounds on the first node, by why they ended
+  std::map<std::string, uint64_t> rounds;  // as in WorkerTotals, for the leader's node only
 };
 
 // The checkpoints of the run, as the leader has counted them.
@@ -104,8 +106,9 @@ struct ResumedFrom {
 };
 
 struct Summary {
-  // `job` and `model` are names. `sync` is the method by which workers synchronise the model, such
-  // as "ssp(3)". `world` is "net" for a real run, "sim" for a simulation.
+  // `job` is the job's name, and `model` the kind of model, such as "word2vec". `sync` is the
+  // method by which workers synchronise the model, such as "ssp(3)" for stale synchronous parallel.
+  // `world` is "net" for a real run, and "sim" for a simulation.
   std::string job, model, sync, world = "net";
   uint64_t seed = 0;
   uint32_t nodes = 1;

@@ -10,8 +10,8 @@
 // Blocks are normally processed in the order in which they were assigned. The exception is a large
 // job whose blocks form a grid, as in matrix factorisation. All blocks in one *column* of the grid
 // update the same *partition*, a group of parameter rows that moves to the node that needs it. A
-// worker then reserves a column, and takes the blocks of whichever column it gets first
-// (table/rotation/reservations.h).
+// worker then asks to reserve one of several columns, and processes the blocks of whichever it gets
+// first (table/rotation/reservations.h).
 //
 // A *pass* is one loop over all blocks (operations.h), and its *plan* is the list of these blocks.
 // A *generation* is the time between two changes of the set of nodes (generation.h).

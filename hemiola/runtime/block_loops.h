@@ -39,10 +39,10 @@ std::optional<WorkerId> first_unequal_worker(std::span<const double> hashes);
 class BlockLoops {
  public:
   // `declared` has the tables that the program has declared, `slot` runs its attempts, and
-  // `position` says how far it has come. `rows` copies rows in and out at the copying level, and
-  // `replicas` has the program's own copies of the model, if workers average those. `operations`
-  // records passes in the progress log, `files` writes checkpoints and results, and `expiry`
-  // removes rows that have not been updated for a long time.
+  // `position` says how far the program has come. `rows` copies rows in and out at the copying
+  // level, and `replicas` has the program's own copies of the model, if workers average those.
+  // `operations` records passes in the progress log, `files` writes checkpoints and results, and
+  // `expiry` removes rows that have not been updated for a long time.
   BlockLoops(const EngineConfig& config, const Declarations& declared, WorkerSlot& slot,
              ProgramPosition& position, RowCopies& rows, ProgramReplicas& replicas,
              Operations& operations, RunFiles& files, ExpirySchedule& expiry)
@@ -63,12 +63,13 @@ class BlockLoops {
   void begin_generation(WorkerGeneration& generation);
 
   // The copying level. open_examples() begins a loop over `count` examples in blocks of `size`.
-  // next_examples() finishes the current block and returns the next one, or nullopt when the loop
-  // is over.
+  // `purpose` is training or evaluation. next_examples() finishes the current block and returns the
+  // example indices of the next one, or nullopt when the loop is over.
   void open_examples(size_t count, size_t size, Purpose purpose);
   std::optional<Examples> next_examples();
 
   // The zero-copy level. partition() returns the group of a table's rows that `block` uses.
+  // evaluate() treats the parts into which an evaluation of the model is divided as blocks.
   void for_each_block(const BlockPlan& plan, const std::function<void(Block&)>& body);
   PartitionRows partition(const Block& block, TableId table);
   std::vector<Metric> evaluate(const Evaluation& evaluation);
@@ -94,6 +95,7 @@ class BlockLoops {
 
   void open(Kind kind, BlockPlan plan, Purpose purpose);
   void open_pass(WorkerGeneration& generation);
+  // Returns plan_ with the hints that tell the scheduler how to assign blocks in this generation.
   std::shared_ptr<const BlockPlan> plan_for(WorkerGeneration& generation) const;
   // Restarts the pass if the run has resumed from a checkpoint in the middle of it, and the data
   // are now cut into different blocks.

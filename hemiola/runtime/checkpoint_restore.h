@@ -1,14 +1,14 @@
 // Resuming from a checkpoint: how much of it a job can use, and how it gets into the node's state.
 //
 // A model consists of *tables*, which are matrices of parameters. The *scheme* is the method by
-// which the workers synchronise it. Either the tables are spread over the nodes, as on a parameter
-// server, or, under an *averaging scheme*, each worker trains a *replica* (a complete copy of the
-// model) and the replicas are averaged.
+// which the workers synchronise the model. Some schemes spread the tables over the nodes, as on a
+// parameter server. Under an *averaging scheme*, each worker instead trains a *replica* (a complete
+// copy of the model), and the replicas are averaged.
 //
 // The numbers of nodes and workers, the scheme and even the rows of the tables may differ from
 // those of the run that wrote the checkpoint. The parameters are always restored. What a scheme
-// keeps in addition, such as momentum and error-feedback residuals, is restored only if the scheme,
-// its settings and the numbers of nodes and workers still fit it.
+// keeps in addition, such as momentum and error-feedback residuals, is restored only as far as it
+// is still valid for the new scheme, settings and numbers of nodes and workers.
 #pragma once
 
 #include <memory>
@@ -25,7 +25,7 @@ namespace hemiola::runtime {
 
 // How much of the checkpoint is restored.
 enum class Resuming : uint8_t {
-  all,       // the state of every worker
+  all,       // the parameters, and all else that the scheme has saved for each worker
   replicas,  // averaging schemes: the replicas and the scheme's momentum, but no other state
   model,     // averaging schemes: every replica starts from the mean of the saved replicas
 };

@@ -1,7 +1,7 @@
 // What a user's training code (the *program*) declares before it starts: its parameter tables, its
-// samplers of random keys, its hooks (maintenance functions that run while nobody trains), and a
-// description of its model. A node builds its state machines from the declarations of its first
-// worker.
+// samplers (which draw random rows), its hooks (maintenance functions that run while nobody
+// trains), and a description of its model. A node builds its state machines from the declarations
+// of its first worker.
 //
 // A *table* is a matrix of parameters that Hemiola stores, and a *push* is an update to its rows. A
 // *replica* is a worker's complete copy of a model. The *scheme* is the method by which workers
@@ -30,11 +30,11 @@ struct DeclaredTable {
   TableSpec spec;             // its name, size, initial values and optimizer
   TableDetails details = {};  // what its rows stand for, and how they are grouped
   // The floats of a row that the program sees. The rest of spec.row_length are the state of the
-  // table's optimizer, or the *stamps* of an `exact` table (row_copies.h). With `growth`, the last
-  // float of a row is the bookkeeping for those limits (table/store/row_format.h).
+  // table's optimizer, or the stamps of an `exact` table (see below). If `growth` sets limits, the
+  // last float of a row keeps track of them (table/store/row_format.h).
   uint32_t length = 0;
   // The table applies each push only once, even if work is repeated after a failure. For that its
-  // rows carry stamps, which are numbers that identify the work that they already include.
+  // rows carry *stamps*, numbers that identify the work that they already include (row_copies.h).
   bool exact = false;
   // After how many pushes a row is created, and after how many steps without one it may be removed.
   GrowthLimits growth = {};
@@ -48,7 +48,9 @@ struct DeclaredReplica {
 };
 
 struct DeclaredHook {
-  Hook::When when{};    // at a start or restart, after an epoch, or before saving
+  // The hook runs at a start or restart, or when the workers meet after a loop over the data or
+  // after pushes, or before saving.
+  Hook::When when{};
   uint32_t rounds = 0;  // how often it runs in a row; each round sees the previous one's changes
   std::function<void(const Hook&, Parameters&)> action;
 };
@@ -105,6 +107,7 @@ class Declarations {
   uint64_t dense_values() const;
   bool is_replica(const DeclaredTable& table) const;  // the table only stores a borrowed replica
   uint32_t copies_of_rows() const;                    // the number of nodes that store each row
+  // Whether the rows of some `exact` table carry stamps, which only a fault-tolerant job needs.
   bool has_stamps() const;
   bool expires_rows() const;  // some table removes rows that are no longer updated
   // Whether partitions (groups of rows) move to the node that needs them. Each whole partition is
@@ -118,14 +121,15 @@ class Declarations {
   // the node's workers.
   std::unique_ptr<ReplicaSet> make_replicas(const Place& place,
                                             std::vector<BorrowedMemory> memory) const;
-  BorrowedMemory borrowed_memory() const;
-  // Adds the memory of the replicas to `claimed`. Throws Error if it is there already.
+  BorrowedMemory borrowed_memory() const;  // the program's arrays that hold this worker's replicas
+  // Adds the addresses of the replicas to `claimed`. Throws Error if one is there already, because
+  // each worker needs its own memory.
   void claim_replica_memory(std::set<const float*>& claimed) const;
 
  private:
   TableId add(DeclaredTable table);
   // All averaging schemes can borrow, except for "merge", a variant of local SGD in which the
-  // workers of a node share one replica. That cannot be in each worker's own memory.
+  // workers of a node share one replica, so that it cannot be in each worker's own memory.
   bool scheme_can_borrow() const {
     return config_.sync.averages() && !config_.sync.average.rule.merges();
   }

@@ -9,7 +9,7 @@
 //
 // A *pass* is one collective operation, such as a loop over the data or a sum over all workers.
 // Each is an entry of the progress log, the job's record of completed work (operations.h).
-// *Closing* it records the operation's result there.
+// *Closing* a pass records its result there. A *run* is one execution of the job.
 #pragma once
 
 #include <atomic>
@@ -83,10 +83,10 @@ struct NodeGeneration {
   // report (record/state_machine.h).
   bool is_recorded = false;
   RunReport* report = nullptr;         // reports the run's progress; only on the leader
-  ModelSaver* saver = nullptr;         // set on all nodes or on none
+  ModelSaver* saver = nullptr;         // saves the model; set on all nodes or on none
   Checkpoints* checkpoints = nullptr;  // set on all nodes or on none
   RecordArchive* archive = nullptr;    // set with `checkpoints`
-  MemoryWatch* memory = nullptr;       // set if the job trains tables
+  MemoryWatch* memory = nullptr;       // detects a lack of memory; set if the job trains tables
 
   // Set only until the job has begun: the pass at which it starts, which is 0 unless it resumes
   // from a checkpoint. This node's tables have the values of that moment.
@@ -99,8 +99,8 @@ struct NodeGeneration {
   std::atomic<uint64_t> examples_done{0};  // by this node's workers
 };
 
-// One worker's connection to the job. Thread safety: used by one thread at a time. A WorkerSlot
-// ensures that when it lends this object to the program's thread (worker_slot.h).
+// One worker's connection to the job. Thread safety: used by one thread at a time. The thread of
+// the user's program gets it through a WorkerSlot, which ensures this (worker_slot.h).
 class WorkerGeneration {
  public:
   // `declared` lists the tables and replicas that the program has declared.
@@ -110,6 +110,7 @@ class WorkerGeneration {
   // Fetches the job's progress log and waits for all other workers.
   void begin();
 
+  // This node's id, and the job's numbers of nodes and workers.
   const Place& place() const { return node.tables.place(); }
   // Worker 0 acts for the leader, the node that coordinates the job.
   bool is_leader() const { return port.worker().value == 0; }
@@ -126,6 +127,7 @@ class WorkerGeneration {
   // The sum over all workers. It is not recorded in the progress log, so a new generation knows
   // nothing of it.
   std::vector<double> sum(std::vector<double> values);
+  // Whether any worker has passed true.
   bool any(bool own) { return sum({own ? 1.0 : 0.0})[0] > 0; }
   Checkpoints::Sum sum_function() {
     return [this](std::vector<double> values) { return sum(std::move(values)); };
@@ -161,8 +163,8 @@ class WorkerGeneration {
   MeteredWorker& meter;  // measures how the worker spends its time, for the performance report
   std::function<void(size_t examples)> after_step;
   const std::unique_ptr<SharedState> state;  // the worker's access to the model
-  // Applies NodeGeneration::cost to each micro-batch if NodeGeneration::steps is set. `state`
-  // applies it to its own steps.
+  // Applies NodeGeneration::cost to each micro-batch if NodeGeneration::steps is set. For steps
+  // that go through `state`, that object applies the cost itself.
   StepCharges charges;
   Duration idle, evaluating;  // time spent without work, and in evaluations
   BlockClient blocks;         // asks the scheduler for blocks (parts of the data)
@@ -173,7 +175,7 @@ class WorkerGeneration {
     // generation.
     bool is_running = false;
     Duration waited;        // the time spent waiting for exchanges
-    DelayHistogram delays;  // how often others changed this worker's replica during a step
+    DelayHistogram delays;  // counts the steps by how often averaging changed the replica meanwhile
     std::map<std::string, uint64_t> rounds;  // how many averaging rounds ended for each reason
   };
   Averaging averaging;
@@ -194,6 +196,7 @@ class WorkerGeneration {
  private:
   // Throws Error unless all nodes resume from the same checkpoint.
   void require_same_start() const;
+  // Whether any node knows that the run's results have been written. All workers call it.
   bool learn_whether_concluded();
   void stop_if_short_of_memory(uint64_t coming_bytes = 0);
   // Checks that this node has the memory for its share of the rows under the new membership.

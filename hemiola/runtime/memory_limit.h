@@ -2,10 +2,10 @@
 // it needs.
 //
 // A model that is known to be too large is refused at the start. But tables (matrices of parameters
-// whose rows are spread over the nodes) also grow while a job runs. Sparse tables get a row for
-// every new id, and each node's share grows when another node is lost. Every node therefore has a
-// MemoryWatch, and a node that runs short stops the whole job, which writes a checkpoint and fails
-// with ErrorCode::out_of_memory (run_files.h).
+// whose rows are spread over the nodes) also grow while a job runs. A *sparse* table gets a row
+// for each new id in the data, and each node's share grows when another node is lost. Every node
+// therefore has a MemoryWatch, and a node that runs short stops the whole job, which writes a
+// checkpoint and fails with ErrorCode::out_of_memory (run_files.h).
 //
 // The rows of a node, with its backups of other nodes' rows, may take four fifths of its memory.
 // The rest is for the user's program, cached copies of other nodes' rows, messages, and the rows
@@ -29,7 +29,8 @@ namespace hemiola::runtime {
 uint64_t memory_of_machine();
 // The bytes that a node may use: the setting cluster.memory_mb, or else memory_of_machine().
 uint64_t memory_limit(const EngineConfig& config);
-// The same if all nodes of the job share this machine and the limits of their parent process.
+// The bytes that a node may use if all nodes of the job run on this machine. Unless
+// cluster.memory_mb is set, each gets an equal share of their parent process's memory limit.
 uint64_t memory_limit_on_one_machine(const EngineConfig& config);
 
 // Throws Error if the configured method of synchronisation keeps replicas (complete copies of the
@@ -76,7 +77,7 @@ class MemoryWatch {
     uint64_t coming = 0;  // bytes of rows that other nodes are about to send
   };
   // Returns true once, when the node becomes short of memory. That happens only after its rows have
-  // grown, so a job whose tables keep their size is never stopped.
+  // grown, so a job whose tables keep their size is never stopped. The job has `nodes` nodes.
   bool runs_short(Rows rows, uint32_t nodes, Instant now);
   bool is_short() const { return is_short_; }
   uint64_t limit() const { return limit_; }

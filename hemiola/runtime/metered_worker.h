@@ -19,7 +19,7 @@ namespace hemiola::runtime {
 class MeteredWorker {
  public:
   // `recorder` may be null, and must otherwise outlive this. `index` is the worker's number within
-  // its node. Each step is made to take `slowdown` times as long, which is an injected fault.
+  // its node. Each step is made to take `slowdown` times as long, to imitate a slow node.
   MeteredWorker(record::NodeRecorder* recorder, size_t index, double slowdown)
       : recorder_(recorder),
         meter_(recorder ? &recorder->meter(index) : nullptr),
@@ -69,7 +69,7 @@ class MeteredWorker {
     Instant now() override { return real_.now(); }
     void spend(Duration cost) override { real_.spend(cost); }
     void sleep(Duration time) override { real_.sleep(time); }
-    void note_step(size_t examples) override;
+    void note_step(size_t examples) override;  // reports the end of a step or micro-batch
 
    private:
     // Charges the time `blocked` to one of the rows that the call has fetched, chosen at random, so
@@ -91,7 +91,7 @@ class MeteredWorker {
   record::NodeRecorder* const recorder_;
   record::WorkerMeter* const meter_;
   const double slowdown_;
-  uint64_t last_step_ = 0;
+  uint64_t last_step_ = 0;  // the `step` of the last begin_micro_batch()
 };
 
 }  // namespace hemiola::runtime

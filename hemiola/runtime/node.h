@@ -2,18 +2,17 @@
 // is the *driver*, which provides the node's event loop, threads and network.
 //
 // A Node owns the workers, the state that they train (node_state.h), and the files that the node
-// writes. The *program* is the user's training code, and the *engine* is this library. The
-// *membership* is the current set of nodes. A *run* is one execution of a job, and has a folder for
-// its checkpoints, model and reports. A driver (real_node.h, simulated_node.h) uses a Node in four
-// steps:
+// writes. Each worker executes the *program*, which is the user's training code. The checkpoints,
+// the model and the reports go into the folder of the *run*, which is one execution of the job.
+//
+// The *membership* is the current set of nodes, and a *generation* is the time between two of its
+// changes (generation.h). A driver (real_node.h, simulated_node.h) uses a Node in four steps:
 //
 //   1. It starts the program in each worker. Driver::ready tells it when all have declared
 //      their model and their tables of parameters (declarations.h).
-//   2. It calls attach(), after which the node makes its state machines for every membership.
+//   2. It calls attach(), after which the node makes new state machines for each generation.
 //   3. In every generation it starts a thread for each worker, which runs serve().
 //   4. When the job is over it calls conclude() and close().
-//
-// A *generation* is the time between two changes of the membership (generation.h).
 #pragma once
 
 #include <atomic>
@@ -60,7 +59,7 @@ class Node {
   // How this node takes part in the run; the argument of attach().
   struct Attachment {
     // Says which run this is: its folder, its id, and the checkpoint to resume from. The first
-    // membership may override that.
+    // membership that the node receives may name another run, which then takes precedence.
     Flags flags;
     bool comes_later = false;  // this node joins a job that has already begun
     // Sends files to the machine of the leader (the coordinating node). It is null if all nodes run
@@ -105,7 +104,7 @@ class Node {
   JobOver outcome(JobOver over) const;
   // Waits for the last checkpoint, and reports the run's result unless that has been done already.
   void conclude(const JobOver& over);
-  // Makes every further call from the programs to the engine throw, with ErrorCode::job_over if the
+  // Makes every further call from the programs into Hemiola throw, with ErrorCode::job_over if the
   // job has finished.
   void close(const JobOver& over);
 
@@ -117,11 +116,13 @@ class Node {
   // Starts to use the run's folder on this machine, and sets folder_.
   void enter_folder();
   // Opens the checkpoint to resume from, if any, and prepares the writing of checkpoints.
+  // `joins_later` says that the job has already begun.
   void open_run(bool joins_later);
   // Begins a generation with this membership.
   void renew(NodeCore& core, ClusterStateMachine& cluster, const Membership& membership);
   // Gives a new generation the node's settings, and its objects for checkpoints and results.
   void equip(NodeGeneration& generation, const Membership& membership);
+  // The object that collects the run's results and writes summary.json.
   RunReport& report();
 
   const NodeSetup& setup_;
@@ -131,7 +132,7 @@ class Node {
   std::optional<record::NodeRecorder> recorder_;
   std::vector<std::unique_ptr<Worker>> workers_;
   std::atomic<uint32_t> workers_ready_ = 0;
-  std::atomic<bool> told_ready_ = false;
+  std::atomic<bool> told_ready_ = false;  // Driver::ready has been called
 
   Attachment attachment_;
   bool has_had_membership_ = false;
@@ -148,7 +149,8 @@ class Node {
   std::optional<NodeState> state_;
   std::unique_ptr<ModelSaver> saver_;
   RecordArchive archive_;  // times and metrics of complete epochs, for emergency checkpoints
-  std::optional<MemoryWatch> memory_;  // set if the job trains tables
+  // Decides whether the node is short of memory. It is set if the job trains tables.
+  std::optional<MemoryWatch> memory_;
   EmergencyCheckpoints emergency_checkpoints_;
 };
 

@@ -83,6 +83,8 @@ class NodeState {
   // Whether the model is in tables. If it is not, the node still has tables, but uses them only for
   // barriers, and each generation starts with new ones.
   bool trains_tables() const { return declared_.trains_tables(); }
+  // In a node that is leaving, sets up the state machine that passes its replicas on to the others,
+  // unless they are borrowed.
   void leave(NodeCore& core);
 
   const EngineConfig& config_;

@@ -48,10 +48,10 @@ class Operations {
 
   // The arguments of run(), which performs a whole operation: it synchronises the tables of
   // parameters, runs `work` on all workers, and returns the sums of their `values`. `name` and
-  // `arguments` describe the operation as text, and must be equal in all workers. If `may_stop` is
-  // set, the job ends after this operation if it was asked to stop, and a checkpoint that is due is
-  // written there. If `averages` is set, the replicas (copies of the model) in the program's memory
-  // are replaced by their mean over all workers; otherwise they stay as they are.
+  // `arguments` describe the operation as text, and must be equal in all workers. `may_stop` allows
+  // the job to end after this operation if it was asked to stop, or to write a checkpoint that is
+  // due. If `averages` is set, the replicas (copies of the model) in the program's memory are
+  // replaced by their mean over all workers; otherwise they stay as they are.
   struct Call {
     std::string name;
     std::string arguments = {};
@@ -64,7 +64,7 @@ class Operations {
 
   // The separate stages of an operation. The loops over *blocks*, the parts of the data that a
   // scheduler assigns to workers (block_loops.h), use them in place of run(), because they process
-  // blocks in between.
+  // blocks in between. `generation` is the worker's connection to the job in this generation.
   //
   // When one of these returns *totals*, the recorded sums of a pass, the operation is complete:
   // ProgramPosition::pass has been advanced to the next one, and the hash of the name has been

@@ -5,11 +5,13 @@
 // in the job's progress log, which records its result on all nodes (operations.h). So a worker's
 // position is mainly the number of its next pass. A process that joins the job runs the program
 // from its start and *replays* the finished passes, which means that they return their recorded
-// results at once. To skip most of them, it can jump to a *restart point*: a snapshot of
-// ProgramCounters and of the variables that the program has registered with Run::state(). Run is
-// the program's interface to Hemiola. Each iteration of its loop epochs() makes a restart point,
-// and so does each call of Run::commit(), which is for the program's own loops. Restart points cost
-// no message, because they travel with the result of the next pass.
+// results at once.
+//
+// To skip most of the replay, the process can jump to a *restart point*. This is a snapshot of
+// ProgramCounters and of the variables that the program has registered with Run::state(), where Run
+// is the program's interface to Hemiola. Each iteration of the loop Run::epochs() makes a restart
+// point, and so does each call of Run::commit(), which is for the program's own loops. Restart
+// points cost no message, because they travel with the result of the next pass.
 #pragma once
 
 #include <cstdint>
@@ -65,8 +67,8 @@ struct ProgramPosition {
   // The following are used only with exact steps (step_loops.h).
   // In a new process: the unsent restart points of the worker from which it has received the model.
   std::vector<RestartPoint> inherited_restart_points;
-  // The generation (the number of the membership) in which all workers were found to have reached
-  // the current step or collective operation.
+  // The generation (the sequence number of the membership) in which all workers were found to have
+  // reached the current step or collective operation.
   std::optional<uint64_t> met_in_generation;
 
   // Called when the worker has replayed an operation, or has jumped to an epoch.

@@ -55,6 +55,7 @@ class ProgramReplicas {
   // For Run::replica(): if the scheme is suspended, waits for all workers and calls average().
   // Returns whether it has done so.
   bool resume_exchanges(WorkerGeneration& generation);
+  // Tells the scheme that the worker has finished a training step on this number of examples.
   void step(WorkerGeneration& generation, uint64_t examples);
   // All workers call these two, in this order. average() returns whether any worker's replicas have
   // changed since its last call.

@@ -16,14 +16,14 @@
 
 namespace hemiola::runtime {
 
-// The same job, which prints nothing and writes no files.
+// Returns `config`, changed so that the job prints nothing and writes no files.
 inline Config silent(Config config = {}) {
   config.writes_files = false;
   config.output = {.quiet = true, .log = nullptr};
   return config;
 }
 
-// The same job, with its checkpoints and its model in folder.path("run").
+// The same, but the job writes its checkpoints and its model to folder.path("run").
 inline Config in_folder(const test::TempFolder& folder, Config config = {}) {
   config = silent(std::move(config));
   config.writes_files = config.simulation.checkpoints = true;
@@ -31,7 +31,8 @@ inline Config in_folder(const test::TempFolder& folder, Config config = {}) {
   return config;
 }
 
-// The same job, resumed from its newest run (execution), which is what an empty `resume` means.
+// Returns `config`, changed so that the job resumes from its newest run (execution), which is what
+// an empty `resume` means.
 inline Config resuming(Config config) {
   config.resume = "";
   return config;

@@ -1,16 +1,17 @@
 // Makes this process a node of a training job, with real sockets and in real time, as opposed to a
 // node in the simulator.
 //
-// A RealNode finds out who has started the process. It determines the *run* (this execution of the
-// job), which means the folder for its results and the checkpoint to resume from. Node 0 or the
-// process that starts the nodes chooses these, and the others are told. The node connects to the
-// other nodes at once, so that they get its heartbeats while the *program* (the user's training
-// code) still reads its data. The node's event loop runs in a thread of its own. A process that is
-// the job's only node (is *alone*) opens no socket, and starts that thread only when its program
-// has declared its model and its *tables* (matrices of parameters).
+// A RealNode finds out who has started the process. It also needs the folder for the results of the
+// *run* (this execution of the job), and the checkpoint to resume from. Node 0 or the process that
+// starts the nodes chooses these two, and the other nodes are told.
 //
-// The part that it shares with simulated nodes is Node (node.h). The *driver*, net::Node, provides
-// the event loop, the sockets and the workers' threads.
+// The node connects to the other nodes at once, so that they get its heartbeats while the *program*
+// (the user's training code) still reads its data. The node's event loop runs in a thread of its
+// own. A process is *alone* if it is the job's only node. It then opens no socket, and starts that
+// thread only when its program has declared its model and its *tables* (matrices of parameters).
+//
+// The code that real and simulated nodes have in common is in Node (node.h). The *driver*,
+// net::Node, provides the event loop, the sockets and the workers' threads.
 #pragma once
 
 #include <memory>
@@ -75,11 +76,12 @@ class RealNode {
   void locate_run();
   // Lets the program load its data. Returns false if that fails or the job ends meanwhile.
   bool prepare(const Program& program);
-  // All workers have declared their tables and model, or one has failed to. Unless `failure` is
-  // set, this attaches node_ to the event loop, so that it can take part in training.
+  // Called when all workers have declared their tables and model, or one has failed to. Unless
+  // `failure` is set, it attaches node_ to the event loop, so that it can take part in training.
   void on_ready(const std::exception* failure);
-  // Fails the job with `error` before it has begun.
+  // Ends this node with `error` before it has begun to train, and tells the other nodes why.
   void refuse(const std::exception& error);
+  // Records how the job has ended, and reports it to node_ and the supervisor.
   void end(const JobOver& over);
   bool is_alone() const { return place_.listen.empty(); }
   // Whether this node is known to have started the job together with other nodes, so that node 0 is
@@ -91,8 +93,9 @@ class RealNode {
   const double cpu_before_;
   SupervisorLink* supervisor_ = nullptr;    // null unless the supervisor has started this process
   NodeSetup setup_;                         // the settings
-  NodePlace place_;                         // this node's number and addresses
+  NodePlace place_;                         // this node's rank and addresses
   std::optional<RunFolder> chosen_folder_;  // the run's folder, if this process has chosen it
+  // Receives the signals and requests of take_signals().
   std::unique_ptr<net::LeaveRequests> leave_requests_;
 
   std::optional<Node> node_;
@@ -115,7 +118,7 @@ class RealNode {
   // Keeps node_ from being attached to the event loop and ended at the same time.
   std::mutex mutex_;
   std::optional<JobOver> over_;  // how the job has ended, once it has
-  std::stop_source ended_;
+  std::stop_source ended_;       // triggered by end(), so that prepare() stops waiting
   std::thread loop_;
 };
 

@@ -48,7 +48,7 @@ class RestartableLoops {
   void leave_epochs();
 
   // These implement Run::commit() and Run::log(). The former makes a restart point, and the latter
-  // adds metrics to the latest record.
+  // adds metrics to the latest record, or to a new one if the program has had no epochs.
   void commit();
   void log(const std::vector<Metric>& metrics);
   // Lets the leader, the coordinating node, report to the user those records that are complete and

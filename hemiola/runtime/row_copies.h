@@ -4,9 +4,10 @@
 // pull() reads rows, push() sends updates, and edit() returns rows that the program changes in
 // place and whose changes are pushed later.
 //
-// Where nodes may come or go, the program never gets a pointer into the engine, so rows may move
-// while it computes. A push first waits for all that it needs, and then changes the rows without
-// waiting. So a change of the membership (the set of nodes) finds it either done or not begun.
+// In a job whose nodes may join or leave, the program never gets a pointer into the engine, so rows
+// may move while it computes. A push first waits until it has access to the rows, and then changes
+// them without waiting. When the membership (the set of nodes) changes, a push is therefore either
+// done or not begun.
 //
 // After a failure, a block (a part of the training data) may be processed again. An *exact* table
 // (TableShape::exact) still applies each push once. Each of its rows ends with a *stamp* for each
@@ -65,9 +66,9 @@ class RowCopies {
   };
 
   // These implement the public methods of Run, Table and KeySampler. `kind` says whether a pull may
-  // create missing rows and keep receiving their changes. prefetch() announces rows that will be
-  // used in `steps` steps, values() copies a whole table, and draw() returns `count` random keys
-  // from the distribution with the number `sampler`.
+  // create missing rows and subscribe to later changes of the rows that it fetches. prefetch()
+  // announces rows that will be used `steps` steps from now, values() copies a whole table, and
+  // draw() returns `count` random keys from the distribution with the number `sampler`.
   void add_replica(TableId table, std::span<float> values);
   std::vector<Pulled> pull(std::span<const Part> parts, table::ReadKind kind);
   void pull_into(TableId table, std::span<const Key> keys, std::span<float> rows);

@@ -38,8 +38,8 @@ void announce_folder(const NodeSetup& setup);
 ResumeFlags checkpoint_to_resume(const NodeSetup& setup, const std::string& from,
                                  EventStream& events);
 
-// If the setting checkpoint.dir puts the checkpoints outside the run's folder, makes `checkpoints`
-// in that folder a symbolic link to them.
+// If the setting checkpoint.dir puts the checkpoints elsewhere, creates a symbolic link to them in
+// the run's folder, with the name `checkpoints`.
 void link_checkpoints(const EngineConfig& config, const Flags& flags);
 
 // Called when this node joins a job. Updates `flags` from `text`, the description of the chosen run

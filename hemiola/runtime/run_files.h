@@ -30,9 +30,10 @@ inline constexpr size_t kPlanInBlock = 0, kExamplesInBlock = 1, kFirstSumInBlock
 // The examples in the finished blocks of the log's current pass.
 double examples_done_in(const ProgressLog& log);
 
-// An evaluation is divided into numbered parts, and this returns those that this worker evaluates.
-// Under the synchronisation method "rotate", in which groups of parameters move to the node that
-// needs them, these are parts whose parameters are on the worker's node. All workers call it.
+// An evaluation of the model is divided into numbered parts. Returns the parts that this worker
+// evaluates. Under the synchronisation method "rotate", in which groups of parameters move to the
+// node that needs them, these are parts whose parameters are on the worker's node. All workers must
+// call it.
 std::vector<uint32_t> local_parts(WorkerGeneration& generation, const Evaluation& evaluation);
 
 // Thread safety: belongs to the thread that runs the user's training code (the *program*) for one
@@ -50,7 +51,8 @@ class RunFiles {
   // begins now writes that copy. It makes no copy if the parameters take more than a quarter of a
   // node's memory.
   void take_snapshot(WorkerGeneration& generation);
-  // These write a checkpoint if one is due.
+  // These write a checkpoint if one is due. `last` says that the epoch was the run's final one,
+  // after which a checkpoint is written whether or not the interval has passed.
   void checkpoint_within_pass(WorkerGeneration& generation);
   void checkpoint_after_epoch(WorkerGeneration& generation, bool last);
   void checkpoint_between_steps(WorkerGeneration& generation);
@@ -74,8 +76,8 @@ class RunFiles {
   // The number of examples in the loop over blocks that the program is in; 0 in an evaluation and
   // outside of loops.
   uint64_t loop_examples = 0;
-  // For a program that loops over a given number of training steps with steps() (step_loops.h): the
-  // share of its latest such loop that is finished. It is 1 in other programs.
+  // A program may loop over a given number of training steps with steps() (step_loops.h). This is
+  // the finished fraction of its latest such loop, and 1 in other programs.
   double share_of_steps = 1;
   // Returns the program's state for a checkpoint. It is set only if the program keeps its model in
   // its own memory instead of in Hemiola's (step_loops.h).
@@ -88,13 +90,15 @@ class RunFiles {
   void write_checkpoint(WorkerGeneration& generation, const Checkpoints::Point& point);
   void write_last_checkpoint(WorkerGeneration& generation);
   void fail_if_short_of_memory(WorkerGeneration& generation);
+  // Whether take_snapshot() has kept a copy for the current pass.
   bool uses_snapshot(const WorkerGeneration& generation) const;
   // Describes the unfinished epoch of a run that was stopped. `saves`: its model is being saved.
   PartialEpoch progress_beyond_last_epoch(WorkerGeneration& generation, bool saves) const;
   std::optional<Error> try_to_save(WorkerGeneration& generation, uint32_t epoch) const;
-  // Repeats `attempt` on all workers until it succeeds on all: once after an ordinary error, and
-  // for up to the time in the setting cluster.patience_s if a disk is full. When it gives up, it
-  // throws the worker's own error, or returns false if only others had one.
+  // Runs `attempt` on all workers, and repeats it unless it has succeeded on all. After an ordinary
+  // error it retries once. If a disk is full, it retries for up to the time in the setting
+  // cluster.patience_s. When it gives up, it throws the worker's own error, or returns false if
+  // only others had one.
   bool insist(WorkerGeneration& generation,
               const std::function<std::optional<Error>()>& attempt) const;
   void publish_summary(WorkerGeneration& generation, Concluded how) const;

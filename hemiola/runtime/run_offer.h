@@ -1,6 +1,6 @@
 // Lets a node that does not share node 0's file system learn which training run it takes part in,
-// and download the checkpoint from which that run resumes. A run is identified by a random id and
-// by its *folder*, the directory for its checkpoints and results.
+// and download the checkpoint from which that run resumes. A *run* is one execution of a job. It is
+// identified by a random id and by its *folder*, the directory for its checkpoints and results.
 #pragma once
 
 #include <string>
@@ -12,8 +12,8 @@
 namespace hemiola::runtime {
 
 // While this exists, other nodes can download from node 0 the identity of its run and the files of
-// that checkpoint. `flags` holds what a node must know about a run besides the job's settings,
-// including the run's id, its folder and the path of the checkpoint.
+// the checkpoint to resume from. `flags` holds what a node must know about a run besides the job's
+// settings, including the run's id, its folder and the path of the checkpoint.
 class RunOffer {
  public:
   explicit RunOffer(const Flags& flags);
@@ -34,8 +34,9 @@ struct RemoteRun {
   bool sees_folder = true;  // this node can access node 0's folder of the run
 };
 // Asks node 0 for its run, and downloads the checkpoint unless both nodes share the folder.
-// `run_call` posts a request to this node's event loop and waits for it. If node 0 has been
-// restarted since the run began, it offers nothing, and `flags` stay as they are.
+// `config` has the job's settings. `run_call` posts a request to this node's event loop and waits
+// for it. If node 0 has been restarted since the run began, it offers nothing, and `flags` are
+// returned as they are.
 RemoteRun ask_for_run(const EngineConfig& config, const Flags& flags, const CallRunner& run_call);
 
 }  // namespace hemiola::runtime

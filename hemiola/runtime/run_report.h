@@ -28,7 +28,7 @@ class RunReport {
   // `continues` says that the metrics.jsonl in the output folder is from this same run. The
   // callback `complete` may add to the summary before it is written. `declared` has what the user's
   // training code has declared, such as its tables. `setup` and `declared` must outlive this.
-  // Throws Error if it cannot write.
+  // `simulated` says that the job runs on a simulated cluster. Throws Error if it cannot write.
   RunReport(const NodeSetup& setup, const Flags& flags, const Declarations& declared,
             bool simulated, bool continues, std::function<void(Summary&)> complete);
   ~RunReport() { free_reserve(); }
@@ -53,13 +53,14 @@ class RunReport {
   // epoch so far, and those that were added before are skipped. With `announce_last` it emits an
   // event for the last epoch. `planned` is the planned number of epochs.
   void add_records(std::span<const EpochRecord> records, bool announce_last, uint32_t planned);
-  // This node begins to write about so many bytes of the model. A call with 0 says that the writing
-  // has ended.
+  // This node begins to write about this many bytes of the model. A call with 0 says that the
+  // writing has ended.
   void saving(uint64_t bytes);
   // The model is on disk. `epoch` is the epoch in which the training code saved it with
   // Run::save(), or 0 if it is the final model.
   void saved(const std::string& folder, uint64_t bytes, uint32_t epoch);
-  // Training has ended after `seconds`. `saved_epoch` means the same as `epoch` in saved().
+  // Training has ended after `seconds`. `totals` has sums over the run, such as CPU time and bytes
+  // sent. `saved_epoch` means the same as `epoch` in saved().
   void finished(std::span<const EpochRecord> records, RunTotals totals, double seconds,
                 uint32_t saved_epoch);
   // Whether finished() was called and no other leader has taken over since.
@@ -96,8 +97,10 @@ class RunReport {
 };
 
 // A text for the summary. It names the synchronisation scheme (how workers synchronise the model,
-// such as "ssp(3)"), followed by any non-default settings for the staleness of single tables and
-// for which nodes hold which rows.
+// such as "ssp(3)"), followed by any staleness bounds that are set for single parameter tables. It
+// also names the placements, the policies that decide which nodes hold which rows: those that are
+// set for single tables, and the job's own if it moves or replicates rows and the scheme does not
+// already imply it.
 std::string sync_text(const SyncOptions& sync);
 // The same, but "exact" if training uses exact steps (fully synchronous ones; step_loops.h), to
 // which these settings do not apply.

@@ -80,8 +80,8 @@ class SharedState {
     double distance2 = 0, mean2 = 0;
   };
   virtual Spread spread() const { return {}; }
-  // A hash of this worker's replica at the last end_pass(), under schemes that keep all replicas
-  // equal bit by bit.
+  // A hash of this worker's replica at the last end_pass(). Only the scheme `allreduce` has one. It
+  // averages after every step, so the hashes of all workers must be equal.
   virtual std::optional<uint64_t> fingerprint() const { return {}; }
   // With replicas: a histogram of this worker's steps by their *delay*, which is how often
   // exchanges with other workers changed its replica while the step was being computed.

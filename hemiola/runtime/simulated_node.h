@@ -1,6 +1,7 @@
-// One process of a node in the simulator, which runs all nodes of a training job in one real
-// process, in virtual time. simulate() makes a SimulatedNode for every start of a node; tests that
-// need their own World (the simulated network and clock) use it directly.
+// The simulator runs all nodes of a training job inside one real process, in virtual time. A
+// SimulatedNode stands for one process of a node, so a node that is restarted gets a new one. The
+// simulator's entry point, simulate(), creates them. Tests that need their own World (the simulated
+// network and clock) create them directly.
 #pragma once
 
 #include <functional>
@@ -33,9 +34,9 @@ class SimulatedNode {
   };
 
   // `work` is the training program, and its argument is a worker's handle on Hemiola's API. The
-  // constructor runs it in each worker until it has declared its parameter tables and its model,
-  // and rethrows any exception that it throws before that. `setup` has the job's configuration, and
-  // must outlive this object.
+  // constructor runs the program in each worker until it has declared its model and the model's
+  // tables (matrices of parameters), and rethrows any exception from that part. `setup` has the
+  // job's configuration, and must outlive this object.
   SimulatedNode(const NodeSetup& setup, std::function<void(Run&)> work, Options options);
   // REQUIRES: the World is destroyed, or has ended.
   ~SimulatedNode();

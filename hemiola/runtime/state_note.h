@@ -1,8 +1,10 @@
-// A user's training program that takes *exact steps* keeps its model in its own memory. These are
+// A StateNote is the metadata that accompanies the saved state of a user's training program.
+//
+// It is used for programs that keep the model in their own memory and take *exact steps*, which are
 // synchronous data-parallel steps whose result does not depend on the number of nodes
-// (step_loops.h). When the program's state goes to another node or into a checkpoint, the runtime
-// adds this note. It says where in the program the state was saved, and holds what a process needs
-// to catch up by running the program again up to there.
+// (step_loops.h). Hemiola adds the note when the program's state goes to another node or into a
+// checkpoint. The note says where in the program the state was saved. It also holds what a process
+// needs to catch up, which it does by running the program again up to that point.
 #pragma once
 
 #include <cstdint>

@@ -16,7 +16,7 @@ struct StepCost {
   double ns_per_example = 0;  // virtual time, for the simulator only
   double stall_chance = 0;    // probability that a step stalls, in real and simulated runs
   Duration stall{};           // how long a stall lasts
-  uint64_t seed = 0;          // for the stalls; each worker draws its own
+  uint64_t seed = 0;          // for the stalls, which each worker draws independently
   uint64_t throws_at = 0;     // the step that throws an exception, counted from 1; 0: none
 };
 
@@ -32,8 +32,8 @@ class StepCharges {
         chance_(mix(cost.seed, port.worker().value)),
         after_step_(std::move(after_step)) {}
 
-  // Ends a step of so many examples: calls `after_step` with that number, and then applies the
-  // costs and faults.
+  // Ends a step that has processed `examples` examples. Calls `after_step` with that number, and
+  // then applies the costs and faults.
   void step(size_t examples);
 
   // The total time spent in injected stalls.

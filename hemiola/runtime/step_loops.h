@@ -79,14 +79,21 @@ class StepLoops {
   // Both return the micro-batch to compute; nothing if the step is committed.
   std::optional<uint32_t> first_micro_batch(uint32_t count);
   std::optional<uint32_t> next_micro_batch();
-  // The following implement the methods of ExactSteps with the same names (hemiola/exact_steps.h).
-  bool contribute(const Contribution& contribution);
 
+  // The following implement the methods of ExactSteps with the same names (hemiola/exact_steps.h).
+
+  // Submits the gradients of the current micro-batch. Returns false if they do not count, because
+  // another worker was faster with the same micro-batch.
+  bool contribute(const Contribution& contribution);
+  // The combined gradient of the last step for the model's tensor with this index.
   std::span<float> result(size_t tensor) const;
+  // The totals of the last step, such as its number of examples and its loss.
   const StepTotals& totals() const { return outcome_.totals; }
+  // The micro-batches that this worker will probably get next, so that it can prefetch their data.
   std::span<const UpcomingMicroBatch> upcoming() const { return upcoming_; }
   uint64_t steps_done() const { return position_.counters.steps; }
   uint32_t loop_number() const { return current_.number; }
+  // False in a new process until it has loaded the current state.
   bool is_up_to_date();
   bool is_local() const { return replicas_.are_in_use(); }
 

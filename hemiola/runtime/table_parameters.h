@@ -24,7 +24,8 @@ class TableParameters : public Parameters {
   TableParameters(Client& client, WorkerPort& port, const StepCost& cost,
                   std::function<void(size_t)> after_step);
 
-  // The whole table as one array, if all its rows are on this node and never move.
+  // Returns the whole table as one array, if that is possible. Among other conditions, all its rows
+  // must be on this node and never move, and updates must simply be added to the rows.
   std::optional<Direct> direct(TableId table) override { return client_.direct(table); }
   // Sets out[i] to the row of keys[i]. The pointers are valid until step() or release_rows().
   void rows(TableId table, std::span<const Key> keys, Access access,
@@ -32,6 +33,7 @@ class TableParameters : public Parameters {
     client_.rows(table, keys, access, out);
   }
   void release_rows() override { client_.release_rows(); }
+  // Copies the rows to `out`, one after the other.
   void copy_rows(TableId table, std::span<const Key> keys, size_t, std::span<float> out) override {
     client_.pull(table, keys, out);
   }
@@ -39,8 +41,9 @@ class TableParameters : public Parameters {
   void prefetch(TableId table, std::span<const Key> keys, uint32_t first, uint32_t last) override {
     client_.intend(table, keys, from_now(first), from_now(last));
   }
-  // Announces that those steps will draw `n` random keys, such as negative samples, from the
-  // distribution number `sampler`. The result identifies the request, whose keys sample() gives.
+  // Announces that the steps first .. last - 1 will draw `n` random keys, such as negative samples,
+  // from the probability distribution with the number `sampler`. Passing the result to sample()
+  // gives the keys.
   Samples prepare_sample(uint32_t sampler, uint32_t n, uint32_t first, uint32_t last) override {
     return {client_.prepare_sample(sampler, n, from_now(first), from_now(last)).ticket};
   }
@@ -55,7 +58,7 @@ class TableParameters : public Parameters {
   Duration stalled() const { return charges_.stalled(); }
 
  private:
-  // What the worker's clock will be after so many more steps.
+  // What the worker's clock will be after `steps` more steps.
   Clock from_now(uint32_t steps) const {
     return client_.clock() + static_cast<int32_t>(std::min<uint32_t>(steps, 1U << 30));
   }

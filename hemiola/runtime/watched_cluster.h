@@ -3,9 +3,12 @@
 //
 // First, it tells the user why training is slow. Heartbeats say how long each node's workers have
 // waited, and the node for which the others keep waiting is reported as a straggler. If all nodes
-// keep waiting, communication is reported as the bottleneck. Second, it calls `on_blocked` when the
-// job cannot continue because failed nodes cannot be removed from it, so that this node can write
-// an emergency checkpoint of what it still has.
+// keep waiting, communication is reported as the bottleneck.
+//
+// Second, it calls `on_blocked` when the job cannot continue because failed nodes cannot be removed
+// from it. That happens if the service that stores the list of nodes does not answer, or if fewer
+// than half of the nodes can be reached. This node can then write an emergency checkpoint of what
+// it still has in memory.
 #pragma once
 
 #include <atomic>
@@ -33,6 +36,7 @@ class WatchedCluster final : public ClusterStateMachine {
   void on(Event& event, Instant now, Outbox& out) override;
 
   std::function<void(BlockedJob)> on_blocked;  // called in the event loop's thread
+  // If false, neither stragglers nor a communication bottleneck are reported.
   std::atomic<bool> reports_stragglers{true};
   // `sharing` and `averaged_values` must be set before the node reports that it has loaded its data
   // (the event Prepared). `sharing` says how the workers synchronise the model, and decides the

@@ -42,12 +42,12 @@ class Worker {
 
   // The program's side.
 
-  // Runs the program `work`, and then finish(). If that fails, it fails the job and waits for its
-  // end.
+  // Runs the program `work`, and then finish(). An exception from either is passed to fail().
   void run_program(const std::function<void(Run&)>& work);
   // Waits for all workers, and saves the model and the results of the training.
   Result finish();
-  // Reports that the program has failed. Returns when the job is over for this node.
+  // Reports that the program has failed. An Error ends the whole job. After any other exception
+  // only this node leaves, if the others can continue. Returns when the job is over for this node.
   void fail(const std::exception& error);
   // Sets up synchronous training of a model that the program keeps itself. The steps are *exact* in
   // that their result depends neither on the number of nodes nor on failures (exact_steps.h).
@@ -83,7 +83,7 @@ class Worker {
   MeteredWorker meter;             // measures how the worker spends its time
   WorkerSlot slot;                 // where the engine's side puts the WorkerGeneration
   RowCopies rows;                  // copies rows between the tables and the program's memory
-  ProgramReplicas replicas;        // has the program's copy of the model averaged with others
+  ProgramReplicas replicas;        // averages the program's copy of the model with other copies
   RunFiles files;                  // writes checkpoints, the model and the results
   ExpirySchedule expiry;           // decides when to remove rows that are no longer updated
   Operations operations;           // collective operations, such as sums and barriers
@@ -92,7 +92,7 @@ class Worker {
   std::optional<StepLoops> steps;  // set by add_exact_steps()
 
  private:
-  // A process that replaces a failed one runs the program from the top to catch up with the others.
+  // A process that replaces a failed one reruns the program to catch up with the other processes.
   // If it reads a table on the way, it would get newer values than they did, so this makes its node
   // leave the job. Throws Error instead if too few nodes would remain.
   [[noreturn]] void withdraw(WorkerGeneration& generation);

@@ -10,7 +10,7 @@
 namespace hemiola::sim {
 
 // An entry of the queue: when an event is due, and its slot (its index in the simulator's array of
-// events). It has 16 bytes, so the four children of a heap node share a cache line.
+// events). It has 16 bytes, so the four children of a heap node have the size of one cache line.
 struct Due {
   int64_t when = 0;    // nanoseconds
   uint64_t order = 0;  // a random number in the high half, the event's slot in the low half

@@ -24,8 +24,8 @@ struct EchoCall : Call {
   bool refused = false;  // if the test sets it, the call fails at once
 };
 
-// Sends each call's value to its node, which answers with value + 1. It keeps lists of the requests
-// and connection events that it has seen, for tests to check.
+// Sends each call's value to node `to`, which answers with value + 1. It keeps lists of the
+// requests and connection events that it has seen, for tests to check.
 class Echo : public StateMachine {
  public:
   void on(Event& event, Instant now, Outbox& out) override {

@@ -19,7 +19,7 @@ class Trace {
   // Mixes a number into the hash, which depends on all numbers and on their order.
   void note(uint64_t word) { hash_ = (hash_ ^ word) * 0x9fb21c651e98df25ULL, hash_ ^= hash_ >> 32; }
   // Adds a line in fixed columns: the time in microseconds, the node, the kind of event (`what`)
-  // and its details (`rest`).
+  // and its details (`rest`). This affects only the text, not the hash.
   void line(Instant at, NodeId node, std::string_view what, std::string_view rest);
 
   bool recording() const { return record_; }

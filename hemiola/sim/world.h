@@ -84,7 +84,7 @@ struct WorldOptions {
 
 struct Outcome {
   bool finished = false;  // the job is over on all nodes that have not been killed
-  JobOver over;           // the first failure that ended the job, else its planned end
+  JobOver over;           // how it ended: the first failure, or else its planned end
   Instant end;
   uint64_t trace_hash = 0;
   uint64_t events = 0;       // handled by state machines
@@ -120,8 +120,8 @@ class World {
   // machines. Call it before run(). Each node gets the membership, a PeerUp (the link is
   // established) for every other node, and JobStarted, which starts its workers. The run ends when
   // all workers have returned. If `when_ready` is set, nodes first get Connected (all links are
-  // up), and get JobStarted only once all have reported with StateReady that their tables or
-  // replicas are ready.
+  // up). They then get JobStarted only once all have reported with StateReady that their state
+  // machines for the model are ready.
   void start_without_cluster(Membership membership, bool when_ready = false);
 
   // Starts each node with TimerFired{cluster, 0}, the start event of its cluster state machine, and
@@ -180,8 +180,10 @@ class World {
     NodeId node;  // the node that gets the event
     NodeId peer;
     // For a timer, the id of its state machine. Otherwise the value that a counter had when the
-    // event was made; the event is outdated if the counter has changed since. It counts a link's
-    // broken connections (Link::generation), a node's freezes, or a worker's waits (`turn_`).
+    // event was made; the event is outdated if the counter has changed since. Depending on the
+    // event, the counter says how often a link has lost its messages in flight (Link::generation),
+    // how often a node was suspended (Node::freeze_number), or how often a worker has waited
+    // (`turn_`).
     uint32_t number = 0;
     // A second counter of that kind: Node::generation for calls and timers, Node::incarnation for
     // timers that survive a membership change, and for connections how many this end has closed
@@ -230,7 +232,7 @@ class World {
   Node& node(NodeId id) { return *nodes_[id.value]; }
   bool gone(NodeId id) const { return nodes_[id.value]->killed || nodes_[id.value]->over; }
 
-  // The queue.
+  // The queue of pending events.
   uint32_t allocate(Record record);
   void release_slot(uint32_t slot);
   void push(Instant at, Record record);
@@ -266,15 +268,15 @@ class World {
   // event.
   void part_workers(NodeId id);
   void report_if_parted(NodeId id);
-  bool is_stale(const Record& record);
+  bool is_stale(const Record& record);  // a call or timer that is outdated; see Record::age
   void ask_store(const Record& record);
   void notify_of_store(NodeId id);
   void count_end(const JobOver& over);  // updates over_
   void end_job(NodeId id, const JobOver& over);
   void resume(uint32_t slot);
   bool done() const;
-  Outcome conclude(std::string stuck);
-  std::string describe_remaining() const;
+  Outcome conclude(std::string stuck);     // `stuck` says why the run has not finished, or is empty
+  std::string describe_remaining() const;  // for Outcome::stuck_reason
   // Ends the remaining workers by throwing JobEnded out of their waits.
   void unwind_workers(const std::string& reason);
 
@@ -300,6 +302,7 @@ class World {
   void kill_node(NodeId id);
   void restart_node(NodeId id);
   void leave(NodeId id);  // closes the connections of a node whose job is over
+  // Closes the connection at `id`. The peer learns of it after all messages that were sent.
   void close(NodeId id, NodeId peer, Duration later, const char* why);
 
   WorldOptions options_;

@@ -76,8 +76,8 @@ struct NextMicroBatch : StepCall {
 
 // Asks whether to add a micro-batch that the program has computed to this node's sum of gradients,
 // because another node may have computed the same one sooner. If the claim is accepted, the program
-// adds the gradient with NodeSteps::add(), and must do so before the set of nodes can change. It
-// then calls ReportMicroBatch.
+// adds the gradient with NodeSteps::add(), before it lets its node act on any change of the set of
+// nodes. It then calls ReportMicroBatch.
 struct ClaimMicroBatch : StepCall {
   ClaimMicroBatch() : StepCall(Op::claim) {}
   Claim claim;  // in: the step and the micro-batch; out: whether it is accepted
@@ -98,7 +98,7 @@ struct TakeShare : StepCall {
 
   // Out: the shares of this step and of the next one. The latter is empty if it is not known yet.
   Share share, next_share;
-  // Out: after this step, all programs stop to average their models.
+  // Out: after this step, all programs pause, so that their models can be averaged.
   bool pause_follows = false;
 };
 

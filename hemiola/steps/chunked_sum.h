@@ -9,10 +9,10 @@
 // all-gather, so however many nodes there are, each sends and receives about 12 bytes per value: 8
 // for a sum in 64-bit fixed point, and 4 for a float.
 //
-// A node sends its sum of a chunk only when it has the results of all chunks that are more than
-// Tuning::window chunks before it. Since a result needs the sums of all nodes, the slowest one sets
-// the pace, and nobody buffers more than a window. A node that has computed nothing sends empty
-// messages.
+// A node sends its sum of a chunk only when it has the results of all chunks that are at least a
+// *window* before it. A window is Tuning::window chunks, or one for each node if that is more.
+// Since a result needs the sums of all nodes, the slowest one sets the pace, and nobody buffers
+// more than a window. A node that has computed nothing sends empty messages.
 //
 // Both messages consist of the chunk's number and its values.
 #pragma once
@@ -29,8 +29,8 @@ namespace hemiola::steps {
 
 class ChunkedSum {
  public:
-  // `tuning` gives the size of a chunk and of the window. `accumulator` holds this node's sums and
-  // receives the result. It must outlive this object.
+  // `tuning` gives the largest size of a chunk, and the window. `accumulator` holds this node's
+  // sums and receives the result. It must outlive this object.
   ChunkedSum(NodeId self, uint32_t nodes, const Tuning& tuning, Accumulator& accumulator);
 
   // Starts the all-reduce of a step, whose other results, such as its number of examples, are

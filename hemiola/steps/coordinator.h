@@ -5,11 +5,11 @@
 // tensors.
 //
 // A coordinator lives until the set of nodes changes, and knows nothing that the nodes could not
-// tell its successor. It begins by asking every node how far it has come. If any has committed a
-// step, then all have the summed gradients of that step, so the others commit it too. Each node
-// accumulates the gradients of its micro-batches in a local sum. Those that the surviving nodes
-// have added to these sums in the current ("open") step stay valid, and only the rest is assigned
-// again.
+// tell its successor. It begins by collecting from every node a *status*, which says how far the
+// node has come. If any has committed a step, then all have the summed gradients of that step, so
+// the others commit it too. Each node accumulates the gradients of its micro-batches in a local
+// sum. The micro-batches that the surviving nodes have added to these sums in the current ("open")
+// step stay valid, and only the rest is assigned again.
 //
 // A job may instead take *local steps*, in which each node trains its own copy of the model. These
 // have no all-reduce and no commit, so the coordinator only passes their messages to a
@@ -37,8 +37,8 @@ struct ClusterLink {
   // Whether the job has been asked to stop.
   std::function<bool()> is_stopping = [] { return false; };
   // After a call with true, nodes that ask to leave have to wait until a call with false. That is
-  // needed while some nodes lack the model, because a leaving node might be the last one that has
-  // it.
+  // needed while new nodes have not received the model yet, because a leaving node might be the
+  // last one that has it.
   std::function<void(bool)> defer_departures = [](bool) {};
 };
 
@@ -54,7 +54,7 @@ class Coordinator {
   void on_timer(Instant now, Outbox& out);
 
  private:
-  // Continues from the statuses, in which the nodes have said how far they have come.
+  // Continues the training from the statuses of all nodes.
   void resume(Outbox& out);
   void resume_planning(Outbox& out);  // the same for local steps: creates `planner_`
   void on_local_step(NodeId node, LocalStepBegun begun, Outbox& out);

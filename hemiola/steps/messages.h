@@ -33,15 +33,16 @@ inline constexpr NodeId kLeader{0};
 // committed.
 struct OpenStep {
   uint64_t step = 0;
-  uint32_t repeats = 0;       // how often the step was repeated because of an unsuitable range
-  std::vector<Range> ranges;  // by tensor: its fixed-point range (fixed_point.h)
+  // How often the step was repeated because a gradient was too large or too small for `ranges`.
+  uint32_t repeats = 0;
+  std::vector<Range> ranges;  // by tensor: the scale of its fixed-point numbers (fixed_point.h)
 
   void write(Writer& out) const;
   static OpenStep read(Reader& in);
 };
 
 // Describes a micro-batch that a node has added to its sum.
-// `largest` has, for each tensor, the floating-point exponent of its largest value.
+// `largest` has, for each tensor, the floating-point exponent of its largest absolute value.
 struct MicroBatchReport {
   uint32_t index = 0;
   uint64_t examples = 0;
@@ -109,7 +110,7 @@ struct SendState {
 // Kind::steps_failed, leader -> all: the job cannot continue.
 struct StepsFailed {
   std::string why;
-  bool model_is_lost = false;
+  bool model_is_lost = false;  // the reason is that no remaining node has the model
 
   void write(Writer& out) const;
   static StepsFailed read(Reader& in);

@@ -8,8 +8,8 @@
 // Thread safety: it belongs to the thread of the node's event loop, with two exceptions that need
 // no lock, because the protocol makes the loop leave these parts alone meanwhile:
 //
-// - The program calls add() after its request to add a micro-batch (a Claim) has been granted, and
-//   before it reports that it has added it.
+// - The program calls add() after the leader has granted its request to add a micro-batch (a
+//   Claim), and before it reports that it has added it.
 // - The program uses the result after the commit of a step, until it reaches the next step.
 #pragma once
 
@@ -31,7 +31,9 @@ struct NodeSteps {
   NodeSteps(const NodeSteps&) = delete;
 
   // Adds the gradients of micro-batch number `index` to the accumulator. The open step has
-  // `micro_batches` of them in all. Returns a description of the micro-batch for the leader.
+  // `micro_batches` of them in all. `what` has the gradients, the number of examples, the weight in
+  // the step's means, and `values` to be averaged, such as the loss. Returns a description of the
+  // micro-batch for the leader.
   const MicroBatchReport& add(uint32_t index, uint32_t micro_batches, const Contribution& what) {
     const double weight = what.weight < 0 ? static_cast<double>(what.examples) : what.weight;
     return added.emplace_back(index, what.examples, weight, what.values,
@@ -47,7 +49,8 @@ struct NodeSteps {
   // program takes it.
   std::optional<Snapshot> snapshot;
 
-  // The open step's number, and the range in which each tensor is summed in fixed point.
+  // The open step's number. Gradients are summed as fixed-point numbers, so it also has the range
+  // that these numbers cover for each tensor.
   OpenStep open;
   std::vector<MicroBatchReport> added;  // the micro-batches of the open step in the accumulator
   // Set while the accumulator has the whole result of the open step, which is not committed yet. A

@@ -65,7 +65,7 @@ class MicroBatchScheduler {
   struct Task {
     uint64_t step = 0;
     uint32_t index = 0;
-    Instant since;  // when it was assigned
+    Instant since;  // when it was assigned; after a revocation, the estimated start of `index`
     std::vector<uint32_t> leased;
     bool is_revoked = false;  // the lease was revoked, and the node has not answered yet
 

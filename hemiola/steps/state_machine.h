@@ -22,7 +22,7 @@
 //      (begins) the next step, which *commits* this one, that is, makes it final. Only then do the
 //      programs see the result.
 //
-// Steps 3 and 4 need nothing from the programs, so a node whose program is still busy with a
+// Points 3 and 4 need nothing from the programs, so a node whose program is still busy with a
 // duplicated micro-batch delays nobody.
 //
 // The class also serves *local steps*, in which each node trains its own copy of the model and no
@@ -64,13 +64,14 @@ class StepStateMachine : public StateMachine {
   void on(Event& event, Instant now, Outbox& out) override;
 
  private:
+  // Tells the leader how far this node had come when the generation began.
   void send_status(Outbox& out);
   void on_message(const Envelope& message, Instant now, Outbox& out);
   void on_open_step(OpenStep open);
   void on_begin_sum(StepOutcome outcome, Outbox& out);
   void on_assignment(Assignment assignment);
   void on_lease_revoked(Outbox& out);
-  void send_reports(Outbox& out);
+  void send_reports(Outbox& out);  // sends unreported_ to the leader
   void on_plan(const LocalStepPlan& plan);
   // Once another node's model and optimiser have arrived, stores them for the program and tells the
   // leader.
@@ -80,7 +81,7 @@ class StepStateMachine : public StateMachine {
   // is possible now, and returns whether it is complete.
   bool serve(StepCall& call, Outbox& out);
   bool serve_arrival(Arrive& call, Outbox& out);
-  bool serve_state(GiveState& call, Outbox& out);
+  bool serve_state(GiveState& call, Outbox& out);  // sends the model and optimiser to other nodes
   bool serve_claim(ClaimMicroBatch& call, Outbox& out);
   bool serve_share(TakeShare& call, Outbox& out);
 

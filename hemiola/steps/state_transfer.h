@@ -4,8 +4,9 @@
 // The sender reads straight from the program's memory while the program waits. It sends the state
 // in chunks (messages of Kind::state_chunk), each of which the receiver confirms
 // (Kind::state_chunk_received). Only a fixed number of chunks, the *window*, may be unconfirmed at
-// a time, so the sender needs no copy of the whole state. The first message has the size and
-// Snapshot::note, and each later one the next bytes. Methods append the messages to send to `out`.
+// a time, so the sender needs no copy of the whole state. The first message has the size of the
+// state and Snapshot::note, and each later one the next bytes. Methods do not send messages
+// themselves, but append them to `out`.
 #pragma once
 
 #include <cstddef>

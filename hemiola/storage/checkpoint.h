@@ -76,8 +76,8 @@ class Checkpoints {
     const TableSet& tables;
     ReplicaSet* replicas = nullptr;  // whole copies of the model, if the job averages them
     uint64_t examples = 0;           // the number of examples in a pass over the data
-    // If it is set, all workers call it before the state is copied. It brings the whole model to
-    // each node.
+    // If it is set, all workers call it before the state is copied. It prepares the model for being
+    // saved, and may throw if the model is not finite.
     std::function<void()> gather;
     std::function<std::vector<EpochRecord>()> epochs;  // returns each epoch's times and metrics
     // How many rows of failed nodes have been recovered or lost so far. It is saved so that a
@@ -94,7 +94,9 @@ class Checkpoints {
   // updates have been applied to the tables, and no averaging of replicas is in progress.
   using Sum = WorkerSum;
   void at(const Point& point, WorkerPort& port, const Sum& sum);
-  // A collective like at(), which copies the state into memory for later use as Point::held.
+  // A collective like at(), which copies the state into memory for later use as Point::held. A
+  // bitwise reproducible run keeps the start of each epoch in this way. Returns nothing if no
+  // consistent copy could be made.
   std::optional<Contents> hold(const Point& point, WorkerPort& port, const Sum& sum);
   // A collective that waits for the checkpoint being written. Returns true on all workers if it has
   // failed because a disk was full. `place` gives this node's rank and its workers.

@@ -119,7 +119,7 @@ struct CheckpointedJob {
   // one is due. `last` says that it is the final epoch of the job.
   void epoch(bool last = false, double seconds = 1) {
     elapsed += seconds;
-    // Each epoch adds two finished entries (*passes*) to the log.
+    // Each epoch adds two finished *passes* (loops over the data) to `progress_log`.
     progress_log.close(progress_log.pass(), {{0.5, 10}, {}, elapsed});
     progress_log.close(progress_log.pass(), {{}, {}, elapsed});
     const uint32_t now = progress_log.pass() / 2;

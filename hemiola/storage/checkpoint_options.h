@@ -30,7 +30,7 @@ struct CheckpointOptions {
   uint32_t keep = 2;   // how many of the newest checkpoints are kept
   // Checkpoints are numbered, and `resumed` is the one that this run resumed from. `last_before` is
   // the newest one that existed then. Those after `resumed` up to `last_before` were damaged, and
-  // are deleted.
+  // are deleted. Both are 0 unless the run has resumed from a checkpoint in `folder`.
   uint32_t resumed = 0, last_before = 0;
   // Data that wait to be written to disk are held in `buffers` buffers of `buffer_bytes` each.
   uint32_t buffer_bytes = 1 << 20;

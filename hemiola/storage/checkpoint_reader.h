@@ -35,14 +35,16 @@ void require_fits(const Manifest& manifest, const JobData& now);
 class CheckpointReader {
  public:
   // With this constructor, keys are those of the checkpoint. REQUIRES: the checksums of its files
-  // have been verified, which is what GoodCheckpoint stands for. Throws Error if the files
-  // contradict the manifest.
+  // have been verified, as they are in a GoodCheckpoint. Throws Error if the files contradict the
+  // manifest.
   explicit CheckpointReader(GoodCheckpoint checkpoint);
   // With this constructor, keys refer to the job's current rows. It also throws Error if the tables
-  // have different shapes, or if the checkpoint has none of the job's rows. In some tables
-  // (JobTable::exact) each row ends with *stamps*, floats that record which updates it contains, so
-  // that work that is repeated after a failure does not count twice. They are restored only with
-  // `keeps_stamps`, and only if the job's rows have as many as the checkpoint's.
+  // have different shapes, or if the checkpoint has none of the job's rows.
+  //
+  // In some tables (those with JobTable::exact) each row ends with *stamps*, floats that record
+  // which updates it contains, so that work that is repeated after a failure does not count twice.
+  // They are restored only with `keeps_stamps`, and only if the job's rows have as many as the
+  // checkpoint's.
   CheckpointReader(GoodCheckpoint checkpoint, const JobData& now, bool keeps_stamps = false);
 
   const std::string& path() const { return good_.path; }
@@ -95,16 +97,16 @@ class CheckpointReader {
   };
   // Where to find the rows of a table.
   struct Table {
-    std::optional<StoredRows> rows;
+    std::optional<StoredRows> rows;  // unless the checkpoint holds replicas
     // By worker, if the checkpoint holds replicas. An entry may have only the last columns of each
     // row, in which case the others equal those of the first worker.
     std::vector<RowsIn> replicas;
-    RowsIn mean;  // the mean of the replicas
-    RowMatch match;
+    RowsIn mean;              // the mean of the replicas
+    RowMatch match;           // maps the job's keys to those of the checkpoint
     uint32_t row_length = 0;  // in the job
-    // How many floats at the start of a row are restored. The others get their initial values. They
-    // are stamps that are not restored, or the optimizer's state if the job starts from a saved
-    // final model, which lacks it.
+    // How many floats at the start of a row are restored. The rest get their initial values. That
+    // applies to stamps that are not kept, and to the optimizer's state if the job starts from a
+    // saved final model, which lacks that state.
     uint32_t restored_length = 0;
   };
 

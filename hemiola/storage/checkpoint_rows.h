@@ -31,16 +31,18 @@ class CheckpointRows final : public RowSource {
   CheckpointRows(std::string folder, std::vector<uint32_t> begun, std::string resumed, JobData now,
                  Log log);
 
-  // The newest of `begun` that is complete, which means that it has a manifest (the list of its
-  // files). 0 if there is none.
+  // Returns the newest number in `begun` whose checkpoint is complete, or 0 if there is none. A
+  // checkpoint is complete if it has a manifest (the list of its files).
   uint32_t newest() override;
-  // Verifies a portion of the checksums of the checkpoint with this number, and returns false if it
-  // must be called again. It falls back to an older checkpoint if one is damaged.
+  // Verifies a portion of the checksums of the checkpoint with this number, so that each call is
+  // short, and returns false if it must be called again. It falls back to an older checkpoint if
+  // one is damaged.
   bool prepare(uint32_t number) override;
   // Finishes what prepare() has left to do, and returns a description of the chosen checkpoint for
   // log messages. An empty string means that no checkpoint is usable.
   std::string open(uint32_t number) override;
-  // For a table whose keys are 0 to n - 1: copies one row from the open checkpoint into `row`.
+  // For a table whose keys are 0 to n - 1: copies one row from the open checkpoint into `row`, and
+  // returns true.
   bool fill(TableId table, Key key, std::span<float> row) override;
   // For a table whose keys are any 64-bit ids: calls `visit` for each saved row of a partition.
   void each_in_partition(TableId table, uint32_t partition, const Visit& visit) override;

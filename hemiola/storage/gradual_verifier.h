@@ -1,8 +1,8 @@
-// Verifies the checksums of a checkpoint's files in portions.
+// Verifies the checksums of a checkpoint's files, a limited number of bytes at a time.
 //
-// A running job that has lost some rows of its model's parameter matrices with a failed node
-// reloads them from a checkpoint. Reading gigabytes in one call would keep the node from sending
-// heartbeats, and the other nodes would take it for failed.
+// When a node fails and a part of the model's parameters is lost with it, the running job reloads
+// that part from a checkpoint. Reading gigabytes in one call would keep the reading node from
+// sending heartbeats, and the other nodes would conclude that it has failed too.
 #pragma once
 
 #include <cstdint>

@@ -42,7 +42,7 @@ class ModelSaver {
   // the names of their rows (such as words or user ids), and `tables` holds this node's rows.
   // `known` is called on node 0 only. It writes, piece by piece, a text that is saved with the
   // model and says what the training data contained, such as the triples of a knowledge graph
-  // (ModelReader::known()).
+  // (ModelReader::known()). `store` is the interface to the file system.
   using KnownText = std::function<void(const std::function<void(std::string_view)>& write)>;
   ModelSaver(std::string folder, Manifest about, JobData data, const TableSet& tables,
              KnownText known = {}, const FileStore& store = disk());

@@ -1,8 +1,10 @@
-// Shards are the files that one node contributes to a saved model or a checkpoint. They hold either
-// its partitions (groups of rows) of a distributed table (a matrix of parameters that is divided
-// among the nodes), or its workers' replicas (complete copies) of the model. ShardContent describes
-// the tensors of a file and streams their bytes directly from the tables or replicas, so it keeps
-// nothing for each row. ShardFile writes such a stream in the background.
+// Shards are the files that one node contributes to a saved model or a checkpoint. A shard holds
+// either the replicas of the node's workers, which are complete copies of the model, or the node's
+// part of a *table*. A table is a matrix of parameters whose rows are divided among the nodes in
+// groups called *partitions*. Each row is identified by a *key*.
+//
+// ShardContent describes the tensors of a file and streams their bytes directly from the tables or
+// replicas, so it keeps nothing for each row. ShardFile writes such a stream in the background.
 #pragma once
 
 #include <cstdint>

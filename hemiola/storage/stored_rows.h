@@ -1,5 +1,5 @@
-// Reads the rows of a saved parameter table, whichever shard (the file of one node) they are in, in
-// bounded memory.
+// Reads the rows of a saved parameter table (a matrix, such as one of embeddings) with a bounded
+// amount of memory. The rows are spread over *shards*, the files that the nodes have saved.
 //
 // The files are memory-mapped, and their pages are returned to the operating system after every few
 // megabytes that are read. A *key* is the id of a row. A dense table, whose keys are 0 to n - 1, is
@@ -51,7 +51,7 @@ class StoredRows {
   };
 
   OpenShard open(const std::string& path, const Shard& shard) const;
-  bool find_runs();       // fills runs_; false if the keys do not form runs
+  bool find_runs();       // fills runs_; false if the keys do not form runs (see below)
   void index_each_key();  // fills positions_
   Key key_at(Position position) const;
   void copy_from(Position position, std::span<float> row) const;

@@ -1,9 +1,11 @@
 // Emergency checkpoints. If nodes have failed while the membership store (the service that records
 // which nodes are in the job) is unreachable, the survivors cannot agree on a new set of nodes and
-// must stop. To keep their progress, each survivor writes the partitions (groups of parameter rows)
-// that it holds, as their owner or as a backup, to a file, and the first survivor merges the files
-// into an ordinary checkpoint of the tables (parameter matrices). Both steps stream the rows, so
-// they need little memory.
+// must stop.
+//
+// The model consists of tables (parameter matrices), whose rows are spread over the nodes in groups
+// called partitions. To keep the job's progress, each survivor writes the partitions that it holds,
+// as their owner or as a backup, to a file. The first survivor then merges the files into an
+// ordinary checkpoint. Both steps stream the rows, so they need little memory.
 #pragma once
 
 #include <atomic>
@@ -33,9 +35,9 @@ void write_survivor_rows(const std::string& path, std::span<const SurvivorTable>
 
 // Merges the newest copy of each partition in these files into the next checkpoint in `folder`, and
 // returns its path. `manifest` describes the checkpoint; this function fills in its list of files
-// and its sequence number. `data` describes the training data, so that a resumed run can detect
-// whether they have changed. Throws Error if a partition is missing from all files, or if the
-// folder already has a checkpoint from a later point in training.
+// and its sequence number. `data` supplies the shapes of the tables and the names of their rows.
+// Throws Error if a partition is missing from all files, or if the folder already has a checkpoint
+// from a later point in training.
 std::string merge_survivor_rows(const std::string& folder, const std::vector<std::string>& files,
                                 Manifest manifest, const JobData& data);
 

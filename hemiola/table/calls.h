@@ -7,8 +7,8 @@
 // needs them.
 //
 // The state machine empties the lists of changes in a call when it has dealt with them. If the set
-// of nodes changes first, the Client leaves what remains in the TableSet, the node's lasting state
-// of all tables, so no update is lost.
+// of nodes changes first, the Client moves the remaining changes into the TableSet. That object
+// holds the node's part of all tables and outlives the state machine, so no update is lost.
 #pragma once
 
 #include <optional>
@@ -44,12 +44,13 @@ struct TableCall : Call {
 
 class DistinctKeys;
 
-// A pull may subscribe to later changes of the rows that it fetches, for which their owner has to
-// store them. A look-up takes only temporary copies, and so never creates a row of a sparse table,
-// which is a table that stores only the rows that have been used.
+// A pull may subscribe to later changes of the rows that it fetches, and their owner then has to
+// store these rows. A look-up takes only temporary copies, and so never creates a row of a sparse
+// table, which is a table that stores only the rows that have been used.
 enum class ReadKind : uint8_t { pull, lookup };
 
-// Asks for rows that the worker cannot use yet. Done when it can.
+// Asks for rows that the worker cannot use yet, for example because they are not cached or are too
+// stale. Done when it can use them.
 struct FetchCall : TableCall {
   FetchCall() : TableCall(Operation::fetch) {}
 
@@ -144,7 +145,7 @@ struct RowUses {
 // barrier: Done when all workers have called it. `clock` is then the one at which all continue.
 // secure:  Sets `safe_point` to a number that stands for the changes so far, by which the worker
 //          can later tell that they are on a second node. With `wait`, done only when they are.
-// release: Nothing more. Done at once.
+// release: Nothing more. Done at once, unless too many updates are in flight.
 struct FlushCall : TableCall {
   FlushCall() : TableCall(Operation::tick) {}
 

@@ -92,9 +92,9 @@ class Client final : public SampledRows {
 
   // Pointers to the rows themselves, which are valid until the next tick(), barrier() or secure().
   // With Access::write, whatever is added to a row counts as pushed; the table must have no
-  // optimizer. A table with GrowthLimits, which limit when rows are created and how long unused
-  // ones are kept, gives no pointers. While you change a row, lock it with a LatchGuard on
-  // latches(), the table's row locks.
+  // optimizer. A table gives no pointers if it has GrowthLimits, which delay the creation of rows
+  // or remove unused ones. While you change a row, lock it with a LatchGuard on latches(), the
+  // table's row locks.
   void rows(TableId table, std::span<const Key> keys, Access how, std::span<float*> out);
   float* row(TableId table, Key key, Access how = Access::write);
   // Ends the validity of these pointers without a tick, so that the cached rows can be evicted.
@@ -154,10 +154,10 @@ class Client final : public SampledRows {
 
   // Returns an increasing number that stands for all changes of this worker so far. Once
   // safe_point() has reached it, the changes are in the backups (duplicates of the rows on other
-  // nodes) and survive the failure of a node. With `wait` it returns only then, and after a round
-  // trip to the node that has this node's backups. Without backups it returns 0. The updates of a
-  // strict (bitwise reproducible) table take effect only when their clock ends, so it ticks first
-  // if there are any.
+  // nodes) and survive the failure of a node. With `wait`, secure() returns only then, and after a
+  // round trip to the node that has this node's backups. Without backups it returns 0. In *strict*
+  // tables, which make training bitwise reproducible, updates take effect only at the end of the
+  // step, so secure() first calls tick() if there are such updates.
   uint64_t secure(bool wait);
   uint64_t safe_point() const { return tables_.safe_point.load(std::memory_order_acquire); }
 

@@ -17,8 +17,8 @@ struct Context {
   explicit Context(TableSet& table_set)
       : tables(table_set), place(table_set.place()), frames(place) {}
 
-  // Requests a timer event at this time or earlier. The request is forgotten after the next event,
-  // so a component repeats it whenever the state machine polls it for pending work.
+  // Requests a timer event at this time or earlier. The request is forgotten at the next event, so
+  // a component repeats it whenever the state machine polls it for pending work.
   void wake_at(Instant when) { wake = std::min(wake.value_or(when), when); }
 
   TableSet& tables;  // this node's part of the tables
@@ -30,7 +30,7 @@ struct Context {
   // distinguishes the process from all others that the job has had.
   std::vector<uint64_t> identities;
 
-  Instant now;
+  Instant now;  // the time of the current event
   // Collects the effects of the current event, such as messages to send and workers' requests that
   // are now complete.
   Outbox* out = nullptr;

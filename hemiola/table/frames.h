@@ -1,12 +1,12 @@
 // Packs the messages of the distributed parameter tables into frames, and delivers them reliably
 // and in order.
 //
-// One event of a node's event loop often produces several messages for
-// the same node, such as updates to two tables, a request for rows, and a report of how many steps
-// this node's workers have completed. They become sections of one *frame*, a single network message
-// that is sent when the event has been handled. Frames are numbered, acknowledged and resent if
-// necessary (core/streams.h), so the rest of the tables' code need not deal with broken
-// connections. A node may also send to itself.
+// One event of a node's event loop often produces several messages for the same receiver, such as
+// updates to two tables, a request for rows, and a report of how many steps this node's workers
+// have completed. They become the *sections* of one *frame*, a single network message that is sent
+// when the event has been handled. Frames are numbered, acknowledged and resent if necessary
+// (core/streams.h), so the rest of the tables' code need not deal with broken connections. A node
+// may also send to itself.
 #pragma once
 
 #include <deque>
@@ -39,8 +39,9 @@ class Frames {
   // `out` is the list of messages that the event loop sends after the current event. Frames go into
   // it from now until flush().
   void begin_event(Outbox& out) { out_ = &out; }
-  // Starts a section, that is, one message. Write its body, a multiple of 4 bytes, to the returned
-  // Writer before the next open() for that node.
+  // Starts a section, that is, one message of type `kind` about `table`. Write its body, a multiple
+  // of 4 bytes, to the returned Writer before the next open() for that node. `expected_bytes` is an
+  // estimate of the body's size.
   Writer& open(NodeId to, Section kind, TableId table = {}, size_t expected_bytes = 0);
   // Whether a frame to `to` has been started, so that another section costs no network message.
   bool is_open(NodeId to) const { return drafts_[to.value].writer.has_value(); }

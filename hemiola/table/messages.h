@@ -7,15 +7,18 @@
 // by the elements. "Keys" and "records" fill the rest of the section. A record is a key followed by
 // a row or an update (store/row_format.h).
 //
+// Rows are grouped into *partitions*. Each is stored by one node, its *owner*, and has a *version*
+// that increases as it changes. Other nodes keep *backups* of it in case the owner fails. These are
+// sent as *snapshots*, which have either all rows or those that have changed since an earlier
+// version.
+//
+// A node reads rows from their owner with a *pull*, and updates them with a *push*. A push is
+// *safe* once the backups contain it. A node may cache a row as a *subscription*, which means that
+// the owner sends it new values (*refreshes*). The only subscriber of a row may get a *lease*, the
+// right to delay sending its changes until the owner *recalls* the lease.
+//
 // A worker's *clock* counts its steps, and a copy of a row is *complete* through a clock if it has
-// all updates of earlier clocks. A *pull* asks for rows and a *push* updates them. A push is *safe*
-// once the *backups*, the duplicates that other nodes keep in case of a failure, contain it. A
-// *partition* is a group of rows with one *owner*, the node that stores them, and its *version*
-// increases as it changes. A *snapshot* has either all rows of a partition or those that have
-// changed since an earlier version. A *generation* is the time between two changes of the
-// membership (the set of nodes). A *subscription* is a cached copy of a row to which the owner
-// sends new values (*refreshes*). A *lease* is the only subscription of a row, whose holder may
-// delay sending its changes until the owner *recalls* the lease.
+// all updates of earlier clocks.
 #pragma once
 
 #include <cstdint>
@@ -51,26 +54,29 @@ enum class Section : uint16_t {
   backup_ack,  // the number of a batch that has arrived
 
   // *Rotated* partitions, which move as a whole to the node that needs them (rotation/rotation.h).
-  // A worker can *reserve* one, which queues it behind the workers that have asked earlier.
+  // Each has a fixed *home*, the node that forwards requests to its current owner. A worker can
+  // *reserve* a partition, and then gets it after the workers that have asked earlier.
   partition_request,       // PartitionRequest
   partition,               // PartitionHead, floats: the receiver is its new owner
   partition_copy,          // PartitionHead, floats: for one worker to read
-  partition_arrived,       // PartitionHead, to the previous owner and the node that routes requests
+  partition_arrived,       // PartitionHead, to the previous owner and the partition's home
   partition_backup,        // PartitionHead, floats: for the receiver to keep as a backup
   partition_safe,          // PartitionHead, to all: this version is now on two nodes
   partition_quiet_backup,  // as `partition_backup`, but only the sender gets `partition_safe`
   partition_reservation,   // PartitionRequest, to reserve it (rotation/reservations.h)
 
-  // A round trip to the node that has the sender's backups (safe_points.h)
+  // A round trip to the node that has the sender's backups, which shows that all earlier messages
+  // have arrived there (safe_points.h)
   ping,  // nothing; answered by `pong`
   pong,
 
-  // The start of a generation (recovery/recovery.h)
+  // The start of a *generation*, which is the time between two changes of the set of nodes. Nodes
+  // list their copies of partitions, and send them to their new owners (recovery/recovery.h).
   inventory,    // InventoryHead, then a list of bytes for each table: its inventory
   handover,     // a snapshot of a partition that changes its owner
   handed_over,  // nothing: the sender has sent all its `handover` sections
   resent,       // the number of the sender's last push: it has resent all its unsafe pushes
-  replicated,   // nothing, to the coordinating node: the sender's partitions have their backups
+  replicated,   // nothing, to node 0: the sender's partitions have their backups
 };
 
 // How far the workers of a node, a subtree or the job have come. Barriers are points at which all
@@ -111,7 +117,7 @@ struct RowsHead {
 struct PushHead {
   uint64_t number = 0;  // counts the sender's pushes to this table, through all generations
   UpdateKind kind{};    // whether the updates are deltas, gradients, etc.
-  uint32_t resent = 0;  // 1: sent again after a membership change, so it may be a duplicate
+  uint32_t resent = 0;  // 1: resent in a new generation, so it may be a duplicate
   Clock clock;          // `bsp strict` applies pushes in the order of (clock, worker)
   WorkerId worker;
   OptimizerStep step;  // the learning rate with which gradients are applied

@@ -2,9 +2,12 @@
 // into *partitions* and spread over the nodes. A row is addressed by its *key* and is *owned* by
 // one node. The node's workers share this object with its event loop, which handles the messages
 // between nodes. It outlives changes of the set of nodes, each of which begins a new *generation*.
-// A table either has a `store` of the rows that this node owns, with caches of other nodes' rows
-// and a `log` of the updates that it has sent to their owners and may have to send again, or it is
-// `rotated`: its partitions move as a whole to the node that needs them next (rotation/rotation.h).
+//
+// There are two kinds of table:
+// - An ordinary table has a `store` of the rows that this node owns, and `caches` of other nodes'
+//   rows. Its `log` keeps the updates that were sent to other owners and may have to be sent again.
+// - In a `rotated` table, partitions move as a whole to the node that needs them next
+//   (rotation/rotation.h).
 #pragma once
 
 #include <atomic>
@@ -61,7 +64,8 @@ struct NodeTable {
   std::optional<RotatedPartitions> rotated;
 
   // The following are set for each generation, before workers start.
-  std::vector<NodeId> homes;   // by partition: its owner when balanced (recovery/layout.h)
+  // By partition: the node that should own it when the load is balanced (recovery/layout.h).
+  std::vector<NodeId> homes;
   std::vector<NodeId> owners;  // by partition: its current owner; not for rotated tables
   std::vector<std::unique_ptr<RowCache>> caches;
   std::unique_ptr<Latches> latches;  // spin locks for the rows

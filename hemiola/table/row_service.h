@@ -47,7 +47,8 @@ class RowService final : public TableService {
   // if it is malformed.
   bool take(const ReceivedSection& section) override;
   void poll() override;  // sends whatever is due
-  // This node's rows now contain all updates of clocks below `complete`.
+  // Reports that this node's rows now contain all updates of clocks below `complete`. `at_barrier`
+  // says that the workers have reached this clock by meeting at a barrier.
   void advance(Clock complete, bool at_barrier) override;
 
   // The calls of workers. fetch() reads rows, push() updates them, and intend() announces rows that
@@ -61,7 +62,9 @@ class RowService final : public TableService {
   // A node that lags so far behind in confirming this node's updates that workers must wait.
   std::optional<NodeId> backlog() const override;
 
-  // The number of this node's latest message of updates, which can be passed to is_delivered().
+  // This node numbers its messages of updates, and keeps them in a log in case they must be resent.
+  // flushed() returns the latest number. is_delivered() says whether the messages up to such a
+  // number count as delivered, so that a worker's new clock may be announced to other nodes.
   uint64_t flushed() const override { return table_.log.last_number(); }
   bool is_delivered(uint64_t flushed) const override;
   // A *commit* brings all updates so far into the backups. `hurry` says that a worker waits for it.
@@ -94,11 +97,11 @@ class RowService final : public TableService {
   void note_changes(std::span<const OwnedRow> rows, NodeId author);
   // After the set of nodes has changed: sends logged updates again, to the rows' present owners.
   void resend_log();
-  // The caller of the next three holds the cache's lock. This one activates the worker's intents
-  // (cache/intents.h) that begin at `clock`, and retires those that end there.
+  // The caller of the next three functions holds the cache's lock. This one prefetches for the
+  // worker's intents (cache/intents.h) that are due at `clock`, and drops those that have ended.
   void act_on_intents(WorkerId worker, Clock clock);
-  // Prefetches rows whose intent begins. `mode` says whether the owner is to keep the copies fresh.
-  // They must have all updates of clocks below `needed`, and are wanted for `clocks` steps.
+  // Prefetches rows. `mode` says whether the owner is to keep the copies fresh. The copies must
+  // have all updates of clocks below `needed`, and are wanted for `clocks` steps.
   void want(CacheParts& parts, std::span<const Key> keys, CopyMode mode, Clock needed,
             int64_t clocks);
   void stop_wanting(CacheParts& parts, std::span<const Key> keys);
@@ -118,7 +121,7 @@ class RowService final : public TableService {
   bool is_balanced_ = true;
   bool repairs_before_start_ = false;  // workers wait until all backups are complete
   uint32_t nodes_resending_ = 0;       // nodes whose resend_log() has not completely arrived
-  // The number of the last completed transfer of changes to the backups.
+  // The number of the last completed *sweep*, a transfer of changed rows to the backups.
   uint64_t reported_sweep_ = 0;
   Clock last_barrier_;  // the clock at which the workers last met at a barrier
   // flushed() at the last advance(). It is used only in bulk synchronous training that must be

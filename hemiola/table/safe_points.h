@@ -4,10 +4,12 @@
 //
 // A worker may report a block (a part of the training data) as done only when its updates cannot be
 // lost any more. The worker therefore asks for a *point*, a sequence number that stands for all its
-// updates so far. A *commit* makes all earlier points *safe*, that is, durable: every table sends
-// the updates that it has buffered. The commit ends when these updates and the changes of the rows
-// that this node stores have reached the backups. Commits can be expensive, so there is a minimum
-// time between them unless a worker is waiting.
+// updates so far. A point is *safe* once these updates are durable.
+//
+// A *commit* makes all earlier points safe. When it begins, every table sends the updates that it
+// has buffered. It ends when these updates, and the changes to the rows that this node stores, have
+// reached the backups. Commits can be expensive, so there is a minimum time between them unless a
+// worker is waiting.
 #pragma once
 
 #include <deque>

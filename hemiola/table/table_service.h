@@ -71,13 +71,12 @@ class TableService {
   // wait.
   virtual std::optional<NodeId> backlog() const { return std::nullopt; }
 
-  // Returns a number that stands for the updates flushed so far. A worker's new clock is announced
-  // to other nodes only when is_delivered() holds for this number.
+  // Returns a number that stands for the updates flushed so far. is_delivered() says whether these
+  // updates have reached the other nodes. A worker's new clock is announced only once they have.
   virtual uint64_t flushed() const = 0;
   virtual bool is_delivered(uint64_t flushed) const = 0;
 
-  // A commit brings all flushed updates into the backups, the copies on other nodes
-  // (safe_points.h).
+  // A commit brings all flushed updates into the backups (safe_points.h).
   struct Commit {
     uint64_t flushed = 0;  // stands for the updates to commit, like a result of flushed()
     uint64_t round = 0;    // the numbered transfer of changes to the backups that must complete

@@ -98,8 +98,8 @@ class TableSet {
   // a generation.
   std::vector<PartitionView> owned_partitions(TableId model_table) const;
 
-  // A copy of a partition, as its owner or a backup has it. Of several copies of a partition, which
-  // have the same `id`, the one with the highest version is the newest.
+  // The owner's copy of a partition, or a backup. All copies of one partition have the same `id`,
+  // and the one with the highest version is the newest.
   struct PartitionCopy {
     uint32_t id = 0;  // from 0 to partition_count(model_table) - 1
     uint64_t version = 0;
@@ -135,7 +135,8 @@ class TableSet {
   // slowest.
   const StalenessRule& gate() const { return gate_; }
   // True if no other thread or node needs to know when a worker *ticks*, that is, ends a step. This
-  // is so if the job has only one worker, or if no table has a staleness bound.
+  // requires a job of one node without rotated tables, in which either there is only one worker or
+  // no table has a staleness bound.
   bool ticks_alone() const { return ticks_alone_; }
   // True if all tables are rotated and have no staleness bound, so that a tick causes no message to
   // another node.
@@ -158,8 +159,9 @@ class TableSet {
   // change of the membership, because that would take more memory.
   std::atomic<bool> pause_copying{false};
 
-  // Counts of the rows that this node has recovered since workers last ran, which are reported when
-  // the workers start. If a generation ends before that, the next one must report these too.
+  // Counts of the rows that this node has restored after failures since workers last ran. They are
+  // reported when the workers start. If a generation ends before that, the next one must report
+  // these too.
   RowsRecovered unreported_recovery;
 
  private:

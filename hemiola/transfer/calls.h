@@ -24,7 +24,7 @@ struct FileRequest {
     gone     // never sent: tells the server thread to discard a departed node's uncommitted files
   };
   What what{};
-  std::string name;
+  std::string name;  // of the file
   uint64_t offset = 0;
   uint32_t size = 0;
   Bytes bytes;
@@ -53,8 +53,8 @@ struct FileCall : Call {
   Op op;
 };
 
-// Addresses any connected node. For a node that is joining a running job, that is the leader (the
-// coordinating node), which accepts new nodes into the job.
+// Addresses any connected node. If the sender is still joining a running job, this means the leader
+// (the coordinating node), which accepts new nodes into the job.
 inline constexpr NodeId kAnyNode{UINT32_MAX};
 
 // Sends a request and waits for the answer. The call fails if the other node leaves the job first,

@@ -6,7 +6,8 @@
 // NextFileRequest waits for a request to serve, and AnswerFile answers it.
 //
 // Each thread has at most one request in flight, so memory is bounded by the number of threads.
-// When a connection breaks, unanswered requests are resent over the next connection.
+// When a connection breaks, unanswered requests are resent over the next connection, unless the
+// caller prefers them to fail (AskFile::patient is false).
 #pragma once
 
 #include <deque>

@@ -29,14 +29,14 @@ struct Faults {
   double stall_chance = 0;                     // the probability that a step stalls
   double stall_seconds = 0.05;                 // how long such a step is delayed
   std::optional<uint32_t> stalling_node = {};  // if it is not set, all nodes stall
-  uint32_t throwing_node = 0;                  // the workers of this node throw an exception
-  uint64_t throwing_step = 0;                  // in this step, counted from 1; 0: never
+  uint32_t throwing_node = 0;                  // the node whose workers throw an exception
+  uint64_t throwing_step = 0;  // the step in which they throw, counted from 1; 0: never
 
   // These are for real runs; Simulation has `speeds` and `kills`.
-  uint32_t slow_node = 0;    // each step of this node
-  double slowdown = 1;       // takes this many times as long
-  uint32_t killed_node = 0;  // the first process of this node gets SIGKILL
-  double kill_after = 0;     // when it has trained for this many seconds; 0: never
+  uint32_t slow_node = 0;    // the node that is slowed down
+  double slowdown = 1;       // each of its steps takes this many times as long
+  uint32_t killed_node = 0;  // the node whose first process gets SIGKILL
+  double kill_after = 0;     // the seconds of training after which it is killed; 0: never
 };
 
 // The computers and the network of simulate(). All times are virtual seconds.

@@ -1,7 +1,7 @@
-// What a user's training program may tell the engine (Hemiola's library) about its model and data.
-// All of it is optional. It makes saved models self-describing, lets the engine notice changed
-// data, and tunes the synchronisation scheme "merge", under which each node trains its own replica
-// of the model and the nodes merge their changes several times per epoch.
+// What a user's training program may tell Hemiola about its model and data. All of it is optional.
+// It makes saved models self-describing, lets Hemiola notice changed data, and tunes the
+// synchronisation scheme "merge", under which each node trains its own replica of the model and the
+// nodes merge their changes several times per epoch.
 #pragma once
 
 #include <cstdint>
@@ -23,7 +23,7 @@ struct Manifest;  // the contents of the file that describes a checkpoint or a s
 // How a run continues from a checkpoint.
 struct ResumeChoice {
   bool start_over = false;  // keep the parameters, but begin again with the first epoch
-  std::string note = {};    // a remark that is printed along with the changes in the data
+  std::string note = {};    // a remark for the user, which is printed when the run resumes
 };
 
 struct Description {
@@ -53,7 +53,7 @@ struct Description {
   // starts. The other two go into summary.json, the file with the run's results.
   std::string text = {};
   double load_seconds = 0;  // spent on reading the data
-  // Says in words on which data the metrics of these epochs were computed.
+  // Given the results of the run's epochs, says in words on which data their metrics were computed.
   std::function<std::string(std::span<const EpochRecord>)> evaluated_on = {};
   // Set this if the program may stop early. The planned number of epochs is then only an upper
   // limit, so the progress display leaves it out.

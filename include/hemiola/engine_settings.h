@@ -62,11 +62,12 @@ class EngineSettings {
   ~EngineSettings();
 
   // Returns the complete settings for a user's program. If a key occurs twice, the later entry
-  // wins. The default scheme is "shared" for one node, whose workers then update the same rows in
-  // memory. For more it is "ssp(3)": stale synchronous parallel, with rows that are at most 3 steps
+  // wins. Unknown keys and settings without effect are refused.
+  //
+  // The default scheme is "shared" for one node, whose workers then update the same rows in memory.
+  // For more nodes it is "ssp(3)": stale synchronous parallel, with rows that are at most 3 steps
   // stale. Threads do not overwrite each other's updates to tables, unless the scheme is "rotate",
   // which moves partitions to the node that works on them and does not lock rows.
-  // Unknown keys and settings without effect are refused.
   static EngineSettings parse(const std::vector<NamedSetting>& written);
 
   // The four steps for an application with settings of its own, in this order.
@@ -86,16 +87,16 @@ class EngineSettings {
   uint32_t workers() const;    // threads on each node
   uint32_t max_nodes() const;  // at any time, including nodes that join later
   bool survives() const;       // the job continues when it loses nodes
-  // Whether etcd or a shared folder stores the membership (the current set of nodes) instead of the
-  // launcher, the process that starts the nodes.
+  // Whether the current set of nodes is recorded in etcd or a shared folder, rather than by the
+  // process that starts the nodes.
   bool has_external_store() const;
 
   // The following functions describe the scheme. REQUIRES: complete() has been called.
   std::string scheme() const;  // "ssp(3)"
   bool shares_memory() const;  // "shared": one node, whose workers update the same rows
   bool averages() const;       // workers average whole replicas instead of sharing tables
-  // "merge": each node trains one replica, and the nodes periodically combine their changes with
-  // weights between those of a sum and a mean.
+  // "merge": each node trains one replica, and the nodes periodically combine their changes into
+  // one that lies between their sum and their mean.
   bool merges() const;
   // "outer(H)" or "diloco": after every H local steps, an optimiser with momentum applies the
   // replicas' mean change.
@@ -119,7 +120,7 @@ class EngineSettings {
   const std::vector<NamedSetting>& named() const;
   // The key and text of every setting, including defaults.
   const std::vector<std::pair<std::string, std::string>>& values() const;
-  // One sentence for each setting that was written under an old name, for standard error.
+  // Warnings to print on stderr: one sentence for each setting that was written under an old name.
   const std::vector<std::string>& notices() const;
 
   // The typed values, for the engine itself.

@@ -22,7 +22,7 @@ namespace hemiola {
 
 enum class ErrorCode : uint8_t {
   invalid_input,  // a setting, a file or an API call is wrong, so a retry will not help
-  incompatible,   // the checkpoint or model to resume from does not fit the job's parameters
+  incompatible,   // the checkpoint or saved model to resume from does not fit the job's model
   interrupted,    // the job was asked to stop; what was done until then is saved
   diverged,       // the loss or a parameter is not a finite number
   disk_full,      // results cannot be written; a later attempt may find room

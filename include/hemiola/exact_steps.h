@@ -81,8 +81,8 @@ enum class SumPrecision : uint8_t {
 };
 
 // The part of a model that is averaged under an averaging scheme. The program trains in `values`,
-// and the engine averages them between steps. Unlike the values given to Run::replica(), they need
-// not start equal in all workers.
+// and the engine averages them between steps. They need not start equal in all workers, unlike the
+// values given to Run::replica(), which declares such a model in a program without these loops.
 struct AveragedValues {
   std::span<float> values;
   // How many values at the end of `values` are not trained, such as the running variance of batch
@@ -101,8 +101,8 @@ struct ExactModel {
   std::vector<SummedTensor> tensors;
 
   // Returns the state as one sequence of bytes, in parts so that large tensors need not be copied.
-  // The parts must stay valid and unchanged until the program's call into the engine, during which
-  // `save` was called, returns.
+  // The engine calls `save` while the program is in one of the engine's functions. The parts must
+  // stay valid and unchanged until that function returns.
   std::function<std::vector<std::span<const std::byte>>()> save;
   // Replaces the state by what `save` has returned in another worker, or for a checkpoint.
   std::function<void(std::span<const std::byte>)> load;

@@ -99,13 +99,14 @@ class Run {
   // operation all copies are their exact mean. It must start equal in all workers, and its memory
   // must stay valid until finish().
   //
-  // The schemes that average replicas work directly on this memory while the program is in a call
-  // to Hemiola. The exception is "merge", under which each node trains a copy of all tables and the
-  // nodes combine their changes. The schemes that work on this memory apply only to the replicas,
-  // and the program's tables are on the parameter server under the scheme "async", in which workers
-  // do not wait for each other. The last `statistics` values are not trained (an example is the
-  // running variance of batch normalisation), and these schemes average them only in collective
-  // operations.
+  // The schemes that average replicas, such as local SGD and gossip, work directly on this memory
+  // while the program is in a call to Hemiola. They then apply only to the replicas. The program's
+  // tables stay on the parameter server and use the scheme "async", in which workers do not wait
+  // for each other. The last `statistics` values are not trained (an example is the running
+  // variance of batch normalisation), and these schemes average them only in collective operations.
+  //
+  // The previous paragraph does not apply to the averaging scheme "merge". Under it, each node
+  // trains one copy of all tables and replicas, and the nodes combine their changes.
   void replica(const std::string& name, std::span<float> values, size_t statistics = 0);
   // Declares a model that is trained in exact steps: synchronous steps whose result does not depend
   // on the number of workers or on failures (exact_steps.h). Such a program has no tables and no
@@ -115,9 +116,10 @@ class Run {
   // there are none.
   KeySampler sampler(const Table& table, std::vector<float> weights = {});
   KeySampler sampler(SamplerSpec spec);
-  // Registers maintenance on the tables, which runs at the moments that `when` selects, while
-  // nobody trains. Each time, every worker calls `action` once per round, for `rounds` rounds. A
-  // barrier follows each round, so a round sees what all workers have written in the one before.
+  // Registers maintenance on the tables, which runs while nobody trains. `when` selects the
+  // moments; for example, `start` is whenever training starts or resumes, or the membership has
+  // changed. Each time, every worker calls `action` once per round, for `rounds` rounds. A barrier
+  // follows each round, so a round sees what all workers have written in the one before.
   // For example, a topic model rebuilds its counts, which a failure may have left half updated:
   //
   //   run.hook(Hook::When::start, 2, [](const Hook& hook, Parameters& rows) {

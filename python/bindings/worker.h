@@ -152,9 +152,10 @@ class PythonWorker {
   // with the others (Run::replica()). Its last `statistics` values are not trained, like the
   // running statistics of batch normalisation. Its memory is held until close().
   void replica(const std::string& name, nb::handle array, size_t statistics);
-  // Makes the value of ExactModel::averaged: the part of a model (see declare_exact_steps()) that
-  // is averaged if the job uses model averaging. The array is as for replica(). The functions,
-  // which may be None, copy between it and a model that is kept elsewhere, such as on a GPU.
+  // Describes the array that the engine averages if a model that is declared with
+  // declare_exact_steps() is trained by model averaging instead. The result is for the field
+  // ExactModel::averaged. `array` and `statistics` are as for replica(). The two functions, which
+  // may be None, copy between the array and a model that is kept elsewhere, such as on a GPU.
   AveragedValues averaged_values(nb::handle array, size_t statistics, nb::object copy_from_model,
                                  nb::object copy_to_model);
   // Declares a model that is trained in *exact steps*: synchronous steps whose result does not
@@ -169,8 +170,8 @@ class PythonWorker {
   // An array that views the engine's memory holds this pointer to keep that memory alive.
   std::shared_ptr<JoinedRun> owner_of_results() const { return joined_; }
 
-  // The methods of this group work after a callback has failed, too. history() returns the results
-  // of the epochs so far.
+  // The methods from here to is_in_call() work even after a callback has failed. history() returns
+  // the results of the epochs so far.
   std::span<const EpochRecord> history() const;
   // The path of the directory with the run's checkpoints, model and reports. It is empty until
   // training has begun, and known only to the node that was the job's first leader.
@@ -211,7 +212,7 @@ class PythonWorker {
   void raise_callback_failure();
   void leave_all_loops();
 
-  std::list<nb::object> kept_;
+  std::list<nb::object> kept_;  // keeps the objects of such handles alive
   std::list<PythonArray<float>> replicas_;
   std::list<PythonBuffer> saved_parts_;  // the buffers from `save`, until the current call ends
   std::shared_ptr<JoinedRun> joined_;    // null after close()

@@ -22,7 +22,7 @@
 
 namespace hemiola::averaging {
 
-// What a node saves at the end of a run.
+// What a node saves at the end of a simulated job, which is also called a run.
 struct Checkpoint {
   // The replica of each worker of the node.
   std::vector<std::vector<float>> rows;
@@ -102,13 +102,14 @@ struct Result {
   std::vector<std::vector<float>> means;        // by pass: the mean replica, as node 0 saw it
   std::vector<double> distances;                // by pass: mean of |replica - mean|^2
   std::vector<std::vector<Instant>> step_ends;  // by worker
-  // By worker: how often averaging changed its replica while it computed a step.
+  // By worker: a histogram of how many times averaging changed its replica during one of its steps.
   std::vector<DelayHistogram> delays;
   // How often the scheme gave each reason for ending an exchange between workers, such as "all that
   // had work left were ready", summed over all nodes.
   std::map<std::string, uint64_t> reasons;
   uint64_t bytes_sent = 0, messages = 0;
-  // In bytes. The second is the most on any link, and is meaningful only without faults.
+  // In bytes. `most_in_flight` is the peak on any one connection, and is meaningful only without
+  // faults.
   size_t largest_message = 0, most_in_flight = 0;
   // Of borrowed replicas, by worker: its arrays after each mean, of which the first precedes all
   // steps.
@@ -125,7 +126,7 @@ struct Result {
 // other choices that depend on the seed.
 inline bool one_seed_in_five(uint64_t seed) { return mix(seed, 0x3c) % 5 == 0; }
 
-// Throws the exceptions of workers and checks.
+// Simulates the job. An exception from a worker or from a check propagates to the caller.
 Result run(const Trial& trial);
 
 // Sets trial.change so that each worker adds random whole numbers to its replica in its first step,

@@ -1,7 +1,7 @@
-// The conditions under which the tests that check the guarantees of the public API (the *oracles*)
-// run a simulated training job. These tests read and update a *table*, a matrix of parameters whose
-// rows are distributed over the nodes and addressed by integer keys. The conditions are the size of
-// a node's cache of other nodes' rows, the kind of keys, and the faults of the network. The
+// Varies the conditions of the simulated training jobs in which some tests, called *oracles*, check
+// the guarantees of the public API. These tests read and update a *table*, a matrix of parameters
+// whose rows are distributed over the nodes and addressed by integer keys. The conditions are the
+// size of a node's cache of other nodes' rows, the kind of keys, and the faults of the network. The
 // randomised tests in tests/tables use the same conditions.
 #pragma once
 

@@ -20,8 +20,8 @@ namespace hemiola::test {
 //
 //   static      nodes cache the rows that they use, and rows never move
 //   relocate    a row moves to the last node that has announced that it will use the row
-//   replicate   every node has copies of rows, and rows never move
-//   nups(8)     every node has copies of the 8 most used rows, and the other rows move
+//   replicate   every node has copies of all rows, and rows never move
+//   nups(8)     every node has copies of the 8 rows that it uses most, and the other rows move
 //   intent      a row moves if only one node will use it, and is copied if several will
 //
 // The cache has either its default size or, with sync.cache_mb=0, its minimum size of two rows.

@@ -35,8 +35,9 @@ struct Training {
   std::string scheme = {};
   // Passed to Hemiola as the description of the model, which it requires to be equal on all nodes.
   std::string identity = {};
-  // Called after the update of each exact step, with the program's handle to Hemiola (Run), the
-  // number of steps so far and the model's first weight.
+  // Called after the update of each exact step, if the model is up to date (see Observations). It
+  // gets the program's handle to Hemiola (Run), the number of steps so far and the model's first
+  // weight.
   std::function<void(Run&, uint64_t, float&)> after_step = {};
 };
 
@@ -64,7 +65,7 @@ struct Observations {
 
 inline constexpr uint64_t kExamplesPerMicroBatch = 10;
 
-// Runs the program in one worker, and fills `seen`.
+// Runs the program in one worker, in exact or local steps, and fills `seen`.
 void train_exactly(Run& run, const Training& training, Observations& seen);
 
 // The observations of one worker that trains alone and without faults.

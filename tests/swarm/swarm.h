@@ -32,7 +32,7 @@ struct Outcome {
   double loss = 0;         // of the last epoch
   uint64_t rows_lost = 0;  // rows that were reset to earlier values because all their copies failed
   // Whether a node and the node with the backups of its rows both failed before new backups were
-  // made.
+  // made. It is set only in trials that copy rows in the background during training (Trial::large).
   bool both_died = false;
   // In a counting job: the nodes that were killed while rows were being redistributed after a
   // change of the set of nodes.

@@ -8,7 +8,8 @@
 //
 // - Their count of examples, which Hemiola must restore in a restarted process, is wrong at the
 //   start of an epoch.
-// - The sums over the blocks of an epoch do not contain each block exactly once.
+// - The sum of the indices of an epoch's blocks, which Hemiola adds up over all workers, shows that
+//   some block was not counted exactly once.
 #pragma once
 
 #include <cstdint>

@@ -45,8 +45,8 @@ struct Trial {
   uint32_t newcomers = 0;
   uint32_t workers = 1;  // on each node
   uint32_t epochs = 3;
-  // The faults to inject. A node is only killed while another one has the job's state, from which
-  // the job can continue.
+  // The faults to inject. A node is only killed while another one has the job's *state*, which is
+  // the model and the record of finished work.
   std::vector<sim::Fault> faults;
   std::optional<sim::Partition> partition;  // a network partition, in addition to `faults`
   // Number of further faults (kills, freezes, lost links) that happen while the membership changes,
@@ -68,8 +68,9 @@ struct Trial {
   // test detects errors.
   ClusterSabotage sabotage = ClusterSabotage::none;
   bool store_accepts_all = false;  // a deliberate defect: the membership store accepts every change
-  // A deliberate defect: a table that must apply each push (update) exactly once, even if work is
-  // repeated after a failure, is not declared as *exact*, which is the option that ensures this.
+  // An *exact* table applies each push (update) only once, even if work is repeated after a
+  // failure. This flag is a deliberate defect: a table that must be exact is declared as an
+  // ordinary one.
   bool omits_exact = false;
   bool aloud = false;   // prints the nodes' log to standard output
   bool traced = false;  // prints each event to standard error
@@ -95,7 +96,7 @@ struct Trial {
 // choices.
 void draw_level(Trial& trial);
 // Draws a trial of any kind. For one seed in five it is a counting trial, whose model is "counts".
-// Unless `nodes` is given, it has 2 to 5.
+// It has `nodes` nodes, or 2 to 5 if `nodes` is 0.
 Trial random_trial(uint64_t seed, uint32_t nodes = 0);
 // A counting trial with two copies of each row. Nodes die one after the other, each as soon
 // as the job has recovered from the previous failure.

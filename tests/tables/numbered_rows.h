@@ -35,6 +35,7 @@ class NumberedClient {
  public:
   using Numbers = std::span<const Key>;
 
+  // `tables` are those of the worker's node, and `port` carries the worker's requests to that node.
   NumberedClient(TableSet& tables, WorkerPort& port) : client_(tables, port) {}
 
   // Gives access to the methods of Client that take no keys.
@@ -50,14 +51,15 @@ class NumberedClient {
   }
   // Adds `deltas` to the rows.
   void push(TableId table, Numbers numbers, std::span<const float> deltas);
-  // rows() and row() give pointers to the rows instead of copies.
+  // rows() and row() give pointers to the rows instead of copies. `access` says whether the
+  // worker will also change them.
   void rows(TableId table, Numbers numbers, Access access, std::span<float*> out) {
     client_.rows(table, keys(table, numbers), access, out);
   }
   float* row(TableId table, Key number) {
     return client_.row(table, key_of(spec(table), number.value));
   }
-  // Announces that the worker will use these rows in the steps from `first` to `last`.
+  // Announces that the worker will use these rows in the steps [first, last).
   void intend(TableId table, Numbers numbers, Clock first, Clock last) {
     client_.intend(table, keys(table, numbers), first, last);
   }

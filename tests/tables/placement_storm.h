@@ -1,8 +1,9 @@
 // A "storm" is a randomised workload on one parameter table (a matrix whose rows are distributed
-// over the nodes). Workers read and update rows through every function of the table API, and
-// announce correct and incorrect *intents* (hints that they will use a row soon). In every read
-// they check the invariants that must hold under any *placement*, the policy for which nodes hold a
-// row. A *clock* is one step of a worker.
+// over the nodes). Workers read and update rows both by copying them and through pointers. A
+// *clock* is one step of a worker. Workers also announce *intents*, which are hints that they will
+// use certain rows during a range of clocks; some of these hints are deliberately wrong. In every
+// read they check the invariants that must hold under any *placement*, the policy for which nodes
+// hold a row.
 //
 // The invariants come from the stress tests of Renz-Wieland et al., "Good Intentions". (a) Values
 // are right while rows move between nodes. (b) Values that only grow are never seen to shrink. (c)
@@ -34,9 +35,9 @@ struct Storm {
   uint32_t hot = 2;  // half of all random keys are drawn from the first `hot` rows
   // In the first half of a round the workers add to rows, and in the second they subtract it all.
   uint32_t rounds = 1;
-  uint32_t clocks = 6;  // in each half of a round
-  uint32_t calls = 6;   // table accesses of each worker per clock
-  uint32_t keys_per_call = 3;
+  uint32_t clocks = 6;         // in each half of a round
+  uint32_t calls = 6;          // table accesses of each worker per clock
+  uint32_t keys_per_call = 3;  // at most
   // If it is not empty, workers also use keys that the table draws at random, as for negative
   // sampling. It names the method of drawing, such as "independent" (table/options/sampling.h).
   std::string sampling;
@@ -70,8 +71,8 @@ struct Ledger {
   std::vector<float> added;
   uint64_t reads = 0;    // rows checked
   uint64_t intents = 0;  // intents announced
-  uint64_t kept = 0;     // of the `due` rows, those on the worker's node when their intent began
-  uint64_t due = 0;      // rows whose intent was announced before its first clock
+  uint64_t kept = 0;     // `due` rows that were on the worker's node when their intent began
+  uint64_t due = 0;      // rows whose intent was announced before the first clock of its range
 };
 
 // Runs one worker's whole workload. `port` connects the worker to its node, and `tables` are that

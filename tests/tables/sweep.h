@@ -1,8 +1,9 @@
 // Runs the visibility oracle in a deterministic simulation of a cluster, which the code calls a
 // *world*. The oracle (visibility_oracle.h) is a test workload in which workers update shared
-// tables of parameters, and check that every read sees the updates that the synchronisation scheme,
-// such as "bsp" or "ssp(3)", promises. A seed determines the job and its faults, so that tests can
-// try many seeds.
+// tables (matrices of parameters), and check that every read sees the updates that the
+// synchronisation *scheme* promises. Examples of schemes are "bsp" (bulk synchronous) and "ssp(3)"
+// (stale synchronous, with a staleness of at most 3). A seed determines the job and its faults, so
+// that a test can sweep over many seeds.
 #pragma once
 
 #include <functional>

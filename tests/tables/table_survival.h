@@ -99,7 +99,8 @@ class SimulatedCluster {
   void leave(uint32_t name);  // gracefully: it takes part until it has handed over its rows
 
   // True if this node must not fail, because rows would be lost. Nodes form a ring in which each
-  // backs up its neighbour, and one of its neighbours has gone since all rows last had two copies.
+  // backs up its neighbour, so this is the case if one of the node's neighbours has gone since all
+  // rows last had two copies.
   bool is_needed(uint32_t name) const;
   // Whether Scenario::newcomers allows another process to join.
   bool has_newcomer() const { return next_name_ < scenario_.nodes + scenario_.newcomers; }
@@ -147,9 +148,12 @@ class SimulatedCluster {
   uint32_t rank_of(uint32_t name) const;
   Roster roster() const;  // the members' NodeIds by rank
 
+  // Adds the members and the leaving nodes to the simulator.
   void add_parties(sim::World& world);
+  // Records who owns each row at the moment when the workers start.
   void note_start();
   bool leavers_released() const { return progress_.started && progress_.need_leavers == 0; }
+  // Whether every partition has all its copies.
   bool is_replicated() const;
   // Whether nothing is left to copy or hand over in this generation.
   bool is_at_rest() const;
@@ -157,6 +161,8 @@ class SimulatedCluster {
   void check_read(uint32_t cell, Key row, const float* values);
   void check_owned_rows();
   void check_backups(const std::vector<std::vector<float>>& rows) const;
+  // These two raise Count::may_lack: for the updates that a failed node has made, and, in a table
+  // without backups, for the rows that failed nodes have owned.
   void allow_loss_of_updates(uint32_t name);
   void allow_loss_of_rows(const sim::World& world);
   void end_generation(const sim::World& world);

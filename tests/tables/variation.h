@@ -27,10 +27,11 @@ struct Variation {
   uint32_t copies = 1;      // the replication factor: how many nodes store each row
   uint32_t many_nodes = 0;  // if not 0, the job has this many nodes with one worker each
 
-  // Makes the table sparse and gives it the optimizer, if these were chosen.
+  // Makes the table sparse and gives it the optimizer, if these were chosen. Does nothing to a
+  // table whose rows move from node to node in fixed groups (the placement `rotate`).
   void apply(TableOptions& table) const;
-  // Describes these tables with the chosen cache size and replication factor. `sampling` says how
-  // workers draw random keys, such as negative samples.
+  // Returns the configuration for these tables, with the chosen cache size and replication factor.
+  // `sampling` says how workers draw random keys, such as negative samples.
   TableSetup setup(std::vector<TableOptions> tables, Sampling sampling = {}) const;
   // For the message of a failure: "tiny cache, sparse, 2 copies".
   std::string describe() const;

@@ -3,9 +3,11 @@
 // read, workers check that they see exactly what the synchronisation scheme (such as SSP) promises.
 // A worker's *clock* counts its steps, each of which ends with a *tick*.
 //
-// Source: the four conditions for stale synchronous parallel (SSP) in Ho et al. 2013. Each row has
-// a cell for each (worker, clock): an update by worker p at clock c adds 1 to cell (p, c). The Plan
-// determines which rows p updates how often, so the final count of every cell is known.
+// Each row has a *cell* (one float) for each (worker, clock): an update by worker p at clock c adds
+// 1 to cell (p, c). The Plan determines which rows p updates how often, so the final count of every
+// cell is known.
+//
+// Source: the four conditions for stale synchronous parallel (SSP) in Ho et al. 2013.
 #pragma once
 
 #include <cstdint>
@@ -73,8 +75,9 @@ class Expected {
 struct Ledger {
   std::vector<Clock> clocks;  // by worker: its latest clock
   uint64_t reads = 0;         // rows checked
-  // The maximum, over all rows read, of the number of cells of earlier clocks that were incomplete
-  // plus the number of cells of the present or later clocks that were not zero.
+  // The largest number of inexact cells in a row that was read under a staleness bound. Another
+  // worker's cell is inexact if it is of an earlier clock than the reader's and lacks updates, or
+  // if it is of the same or a later clock and is not zero.
   uint64_t missing_and_extra = 0;
   // By worker: a hash of all that it has read. Filled only if the test has resized it.
   std::vector<uint64_t> hashes;

@@ -9,14 +9,15 @@
 // compute them.
 //
 // In this example, load() stands for the caller's function that loads the data with the given
-// CacheOptions. Data smaller than `from_bytes` are not cached, and `peers` shares the cache.
+// CacheOptions. Data smaller than `from_bytes` are not cached, and `peers` is the object through
+// which the cache is shared. `exchange` is the FileExchange, which transfers files between nodes,
+// and `data` has the settings that name the data files.
 //
 //   RemoteCache remote(exchange, data, [&] { load({.from_bytes = 0, .peers = &remote}); });
 //   load({.peers = &remote});  // calls remote.fetch() and remote.offer(), through read_cached()
 //   remote.finish_loading();
 //
-// Thread safety: one thread loads the data while the thread of the FileExchange, which transfers
-// files between nodes, serves peers.
+// Thread safety: one thread loads the data while the thread of the FileExchange serves peers.
 #pragma once
 
 #include <atomic>

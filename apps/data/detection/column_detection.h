@@ -40,8 +40,8 @@ class DetectedColumn {
   // The values seem to identify their lines: there are at least 50 lines, and at least 90 % as many
   // distinct values.
   bool are_names() const;
-  // Whether the values go beyond (pass) any scale of ratings, and so are probably counts: more than
-  // 1 % of the lines have a number with a magnitude above 100.
+  // Whether the values are too large to be ratings, and so are probably counts: more than 1 %
+  // of the lines have a number with a magnitude above 100.
   bool exceeds_rating_scale() const { return 100 * beyond_scale_ > lines_; }
   // The value that all lines share, if there are at least 50 lines. Otherwise it is empty.
   std::string_view always() const;

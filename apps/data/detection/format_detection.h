@@ -18,7 +18,8 @@ struct DetectedFormat {
   enum class Holds : uint8_t { ratings, clicks, triples, libsvm, text, table, unknown };
 
   Holds holds = Holds::unknown;
-  // The file could equally well hold ratings, or triples.
+  // `holds` is only a guess, because the lines also fit another format. For example, three columns
+  // of numbers may be ratings or triples, and two columns of ids may be clicks or a table.
   bool ambiguous = false;
   Columns columns;    // the separator, and which column holds what; not for libsvm or text
   ColumnNames named;  // the values of the setting data.columns that select these columns

@@ -43,7 +43,7 @@ struct Columns {
   size_t count = 0;            // the number of columns in the first record (line)
   std::vector<size_t> places;  // the column index of each role, or kNone if it is absent
   // For each role, its name in the header or else the role's name. It is empty if expected() should
-  // omit the role, as for the rating in a file of clicks.
+  // omit the role, as for "rating" when the data are only clicks (pairs of user and item).
   std::vector<std::string> names;
   bool by_name = false;  // all required columns were identified by their names
 

@@ -112,8 +112,9 @@ class Chunks {
   void cut_at_records(const RecordForm& form) { records_ = form; }
   const std::optional<RecordForm>& records() const { return records_; }
 
-  // Reads the next chunk into `chunk`, and returns false at the end. Throws like Source::read, and
-  // also if a line (or word) is longer than kLongestLine, because such a file is not text.
+  // Reads the next chunk into `chunk`, and returns false at the end. Throws Error if the file is
+  // unreadable, damaged or truncated, and also if a line (or word) is longer than kLongestLine,
+  // because such a file is not text.
   bool next(TextBuffer& chunk);
 
   const std::string& path() const { return path_; }

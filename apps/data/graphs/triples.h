@@ -78,7 +78,7 @@ inline TripleData read_triples(const std::string& train, const std::string& vali
 
 // Deterministically moves about the fraction `share` of the training set, but no more than about
 // 5,000 triples, to the empty test set. A triple stays in the training set if one of its entities
-// or its relation occurs in no other triple.
+// or its relation occurs in no other triple that is left there.
 void hold_out(TripleData& data, double share);
 
 }  // namespace hemiola

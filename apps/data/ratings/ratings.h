@@ -18,13 +18,12 @@
 namespace hemiola {
 
 struct Ratings {
-  // All three have the same length: one entry per rating, in file order. Users and items are
-  // numbered from 0.
+  // The three arrays have one entry per rating, in file order. Users and items are numbered from 0.
+  // A BigArray is a growable array like std::vector.
   BigArray<uint32_t> user, item;
-  // The ratings themselves. A BigArray is a growable array like std::vector.
-  BigArray<float> value;
-  uint32_t users = 0;  // larger than any number in `user`
-  uint32_t items = 0;  // larger than any number in `item`
+  BigArray<float> value;  // the ratings themselves
+  uint32_t users = 0;     // larger than any number in `user`
+  uint32_t items = 0;     // larger than any number in `item`
 
   size_t size() const { return value.size(); }
   bool operator==(const Ratings&) const = default;
@@ -39,7 +38,7 @@ struct Ratings {
 // A training set and a test set. They have the same `users` and `items`, which cover both.
 struct RatingsSplit {
   Ratings train, test;
-  // For each user and item number, its id in the file. Both are empty for generated ratings.
+  // For each user and item number, its id in the file. Both are empty for synthetic ratings.
   Dictionary user_names, item_names;
   bool heading = false;  // whether the last file that was read has a header line
   SkippedLines skipped;  // the malformed lines that RatingsOptions::skip_bad has skipped
@@ -72,9 +71,10 @@ struct RatingsOptions {
 // The roles, such as user and item, to which the setting data.columns can assign a column.
 std::span<const ColumnRole> rating_roles();
 
-// Fills `into`, which must be empty, from a training file and an optional test file. `run` executes
-// parts of the reading, possibly on several threads; the runner `in_order` executes them one after
-// the other.
+// Fills `into`, which must be empty, from a training file and an optional test file. The reading is
+// divided into tasks, which `run` executes, possibly on several threads. The Runner `in_order`
+// executes them one after the other.
+//
 // Throws Error, naming the file and line, for malformed input. It is also an error if a file has no
 // ratings, if the test fold is empty or contains all lines, or if both a test fold and a test file
 // are given.

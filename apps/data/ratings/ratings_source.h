@@ -28,7 +28,8 @@ void declare(Settings& s, RatingsSource& o, const DataOptions& data);
 void check(const RatingsSource& o, const DataOptions& data);
 
 struct SourcedRatings {
-  RatingsSplit split;        // the training set and the test set
+  RatingsSplit split;  // the training set and the test set
+  // The next two are texts for the user.
   std::string description;   // "900 k ratings to train on, 100 k to test; 6000 users, 4000 items"
   std::string evaluated_on;  // "100 k held-out ratings"
   bool held_out = false;     // the test set was split off the training data
@@ -39,10 +40,10 @@ struct SourcedRatings {
   std::map<std::string, double> facts;
 };
 
-// `before` holds the row names of an earlier model, in the format of row_names(). Users and items
-// that occur only there get the highest numbers. `cache_options` configures the disk cache of
-// parsed data. `run` executes parts of the loading, possibly on several threads. Throws Error,
-// naming the file and the line.
+// Loads the ratings, and numbers the users and the items. `before` holds the row names of an
+// earlier model, in the format of row_names(). Users and items that occur only there get the
+// highest numbers. `cache_options` configures the disk cache of parsed data. `run` executes parts
+// of the loading, possibly on several threads. Throws Error, naming the file and the line.
 SourcedRatings load_ratings(const RatingsSource& from, const DataOptions& data, uint64_t seed,
                             const CacheOptions& cache_options, const Dictionary& before,
                             const Runner& run);

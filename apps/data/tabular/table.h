@@ -20,7 +20,7 @@ struct TableFileOptions {
   // If true, the label is a class. It becomes -1 or +1 for linear models, and the class's index for
   // neural networks. If false, the label is a number.
   bool classify = true;
-  // Without a test file, about this share of the examples is held out.
+  // Without a test file, about this fraction of the examples is held out for evaluation.
   double hold_out = 0;
   // When training continues from an earlier model: its feature names, so that numeric columns are
   // encoded with the same knots. Otherwise null. Knots are chosen values of a column; each is a

@@ -38,7 +38,9 @@ struct TablePart : PartLines {
   // yet in TableForm::names.
   std::vector<size_t> new_at;
   std::vector<uint64_t> class_lines;  // the line, from 1, where each class first occurs
-  std::vector<uint64_t> content;      // a hash of each example, if some are held out for testing
+  // By row: a hash of its text, which normally decides whether the example is held out for testing.
+  // Empty if no examples are held out.
+  std::vector<uint64_t> content;
 
   void clear() {
     index.clear(), value.clear(), end.clear(), label.clear(), words.clear(), classes.clear();

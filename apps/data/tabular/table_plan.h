@@ -5,7 +5,7 @@
 // called *knots*: 27 becomes 0.3 of the feature "age 20" and 0.7 of "age 30". The model thus learns
 // a piecewise linear function, which is robust to long tails and missing values. Values beyond the
 // last knot are clamped. A neural network takes numbers unchanged. A date becomes up to four
-// numbers: the day, the month, the day of the week and the hour.
+// numbers: the days since 1970, the month, the day of the week and the hour.
 //
 // Any other column is categorical, and each distinct value gets a feature of its own (one-hot
 // encoding). The code calls such a value a "word" (Kind::word), even if it is "New York". A column
@@ -35,10 +35,10 @@ constexpr size_t kMaxClasses = 256;
 struct Scale {
   std::string name;          // "age"; for a component of the date "born", "born weekday"
   std::vector<float> knots;  // ascending; empty: the number is taken as it is
-  // The number of the first knot's feature. The feature for a missing value follows the last
-  // knot's.
+  // Each knot has a feature, and one more feature stands for a missing value. They are numbered
+  // consecutively in this order, beginning with `first`.
   uint32_t first = 0;
-  // The knots are days, which the names of the features show as dates.
+  // Whether the quantity is the days since 1970. The features' names then show the knots as dates.
   bool days = false;
 
   uint32_t features() const { return static_cast<uint32_t>(knots.size()) + 1; }
@@ -84,9 +84,9 @@ struct TablePlan {
   std::string text() const;
 };
 
-// With the setting data.columns, the user says which column has which role. This returns the
-// possible roles, of which a table has only "label". The setting also accepts the key kIgnored,
-// with a list of columns to leave out.
+// With the setting data.columns, the user says which column has which role. This returns the roles
+// that a table's columns can have, and the only one is "label". The setting also accepts the key
+// kIgnored, with a list of columns to leave out.
 std::span<const ColumnRole> table_roles();
 constexpr const char* kIgnored = "ignore";
 

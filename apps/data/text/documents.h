@@ -36,7 +36,9 @@ struct Documents {
 };
 
 struct Vocabulary {
-  Dictionary words;  // without a vocabulary file, the words' numbers as text
+  // Maps between words and their ids. If the data give words as numbers and there is no vocabulary
+  // file, each word is spelt as its number.
+  Dictionary words;
   // Whether files in the formats docword and libsvm, which give words as numbers, can be read with
   // this vocabulary.
   bool numbered = false;
@@ -45,7 +47,7 @@ struct Vocabulary {
 };
 
 struct DocumentOptions {
-  std::string vocab;  // a file with a word on each line
+  std::string vocab;  // the path of a vocabulary file, with a word on each line; may be empty
   // For text without such a file: drop words rarer than `min_count`, and the `drop_common` most
   // frequent words.
   uint32_t min_count = 5;

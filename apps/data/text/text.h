@@ -68,9 +68,10 @@ struct TextPart : PartLines {
   std::vector<uint32_t> sentence_ends;  // one for each line end, so some may be equal
   std::string lower;                    // for Spelling::plain: the chunk in lower case
 };
+// Splits a chunk of text into words and sentences.
 void parse_text(std::string_view chunk, TextPart& part, Spelling spelling = Spelling::as_is);
 
-// Returns the words of a text in Spelling::plain, separated by blanks. Bare punctuation is dropped.
+// Returns the words of a text in Spelling::plain, separated by spaces. Bare punctuation is dropped.
 std::string plain_words(std::string_view text);
 
 }  // namespace hemiola

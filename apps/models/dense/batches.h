@@ -1,6 +1,6 @@
 // Makes batches of images for a neural network: normalised, and optionally augmented by random
-// shifts and flips. The prefix Dense refers to the built-in neural network, which is called
-// "dense".
+// shifts and flips. The prefix Dense refers to Hemiola's built-in neural network model, whose name
+// is "dense".
 #pragma once
 
 #include <cstdint>
@@ -38,6 +38,7 @@ struct DenseAugmentation {
 class DenseBatches final : public DenseExamples {
  public:
   // The images must outlive this object. `shape` has their height, width and number of channels.
+  // The default for `change` means no augmentation.
   DenseBatches(const DenseImages& images, const DenseImageShape& shape, const DenseScale& scale,
                const DenseAugmentation& change = {});
 

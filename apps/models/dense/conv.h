@@ -12,7 +12,8 @@ class DenseConv : public DenseLayerOp {
   // `layer` describes the layer's shape, and `kernels` are the arithmetic routines to use.
   DenseConv(const DenseLayer& layer, const DenseKernels& kernels);
 
-  // DensePlanes hold a batch of `n` images, and RowPlaces the addresses of the weight rows.
+  // `in` and `out` each hold a batch of `n` images. `weights` has the addresses of the rows of the
+  // weight matrix, which has a column for each filter and the biases in its last row.
   void forward(const RowPlaces& weights, const DensePlanes& in, const DensePlanes& out,
                size_t n) override;
   // Call this after forward() with the same arguments. `d_out` is the gradient of `out`, and is
@@ -35,10 +36,9 @@ class DenseConv : public DenseLayerOp {
   // within an image, and patch_* the offsets of the values within a patch. *_in_ is for the input,
   // and *_sums_ for d_sums_.
   std::vector<uint32_t> at_in_, patch_in_, at_sums_, patch_sums_;
-  // The filters' outputs for one image, before ReLU and pooling. An Arena is an array of fixed
-  // size.
-  Arena<float> sums_;
-  DensePlanes d_sums_;             // their gradient, surrounded by zeros
+  // The filters' outputs for one image, before the bias, ReLU and pooling.
+  Arena<float> sums_;              // an Arena is an array of fixed size
+  DensePlanes d_sums_;             // the gradient of sums_, padded with zeros
   std::vector<float*> d_sums_at_;  // where each pixel of d_sums_ is
   std::vector<uint8_t> which_;     // for the batch: which pixel of each 2x2 square was largest
   // The packed forms of the filters, the rotated filters and d_sums_; the gradient of the filters.

@@ -93,7 +93,8 @@ class DenseTask : public Task {
   LossSum train(const Work& work, Parameters& params) const override;
 
   double baseline_loss() const override;  // the loss of uniform guessing: log(classes)
-  MergePlan merge_plan() const override;  // how nodes combine their updates in local SGD
+  // How nodes combine their updates with the setting sync.scheme = merge, a variant of local SGD.
+  MergePlan merge_plan() const override;
 
   // Evaluation is split into parts, each of which adds to the three sums of dense_metrics().
   uint32_t evaluation_parts() const override;

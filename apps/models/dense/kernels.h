@@ -23,9 +23,9 @@ struct DenseCells {
 };
 
 // The optimiser and its settings, which say how a gradient changes one row of a weight matrix. The
-// optimiser's state is stored in the same row. `momentum` is Polyak's heavy-ball method. `nesterov`
-// follows Sutskever et al., On the Importance of Initialization and Momentum (ICML 2013). `adam`
-// has decoupled weight decay, as in Loshchilov, Hutter (ICLR 2019), Algorithm 2.
+// optimiser's state is stored in the same row. Kind::momentum is Polyak's heavy-ball method.
+// Kind::nesterov follows Sutskever et al., On the Importance of Initialization and Momentum (ICML
+// 2013). Kind::adam has decoupled weight decay, as in Loshchilov, Hutter (ICLR 2019), Algorithm 2.
 struct DenseStep {
   enum class Kind : uint8_t { sgd, momentum, nesterov, adagrad, adam };
 
@@ -47,13 +47,15 @@ constexpr float kAdamMean = 0.9f, kAdamSquares = 0.999f;
   return kind == DenseStep::Kind::sgd ? 0 : kind == DenseStep::Kind::adam ? 2 * n + 2 : n;
 }
 
-// The columns of a packed matrix are padded to a multiple of a number that depends on the
-// instruction set, and is at most this. dense_rounded() rounds up to a multiple of kDenseWidest.
+// A packed matrix is padded so that its number of columns is a multiple of some width. That width
+// depends on the instruction set, and is at most kDenseWidest. dense_rounded() rounds up to a
+// multiple of kDenseWidest.
 constexpr size_t kDenseWidest = 16;
 [[gnu::always_inline]] constexpr size_t dense_rounded(size_t n) {
   return (n + kDenseWidest - 1) / kDenseWidest * kDenseWidest;
 }
 
+// The routines for one instruction set.
 struct DenseKernels {
   static const DenseKernels plain, baseline, avx2, avx512;  // `baseline` runs on any CPU
 

@@ -18,7 +18,7 @@ namespace hemiola {
 struct DenseDropout {
   float share = 0;
   uint64_t seed = 0;
-  size_t first = 0;  // the position of the batch's first example
+  size_t first = 0;  // the position of the batch's first example in the epoch
 };
 
 class DenseNet {
@@ -39,7 +39,7 @@ class DenseNet {
   }
 
   struct Outcome {
-    double loss = 0;
+    double loss = 0;   // the sum over the examples
     double right = 0;  // the number of examples whose true class has the highest score
   };
   // After forward(): evaluates the scores against the true classes.

@@ -12,8 +12,8 @@
 namespace hemiola {
 
 // The weights of layer l are the rows of table l, a matrix of parameters that may be spread over
-// the nodes. It has one row for each input of the layer, and one for the biases. `params` is the
-// worker's interface to the tables. "Dense" is the name of the built-in neural network model.
+// the nodes. The table has one row for each input of the layer, and one for the biases. `params` is
+// the worker's interface to the tables. "Dense" is the name of Hemiola's neural network model.
 // Thread safety: belongs to one worker.
 class DenseRows {
  public:
@@ -32,7 +32,8 @@ class DenseRows {
   bool can_update_in_place() const { return plain_; }
 
   // Updates layer l by its gradient, which has a row for each weight row, with one float for each
-  // output of the layer. `step` has the optimiser and its settings, such as the learning rate.
+  // output of the layer. `kernels` are the vectorised routines for this CPU, and `step` has the
+  // optimiser and its settings, such as the learning rate.
   void update(size_t l, const float* gradient, const DenseKernels& kernels,
               const DenseStep& step) const;
 
@@ -47,7 +48,7 @@ class DenseRows {
   Parameters& params_;
   std::vector<RowPlaces> places_;  // by layer: the addresses of its rows
   std::vector<Fetched> fetched_;   // for tables that are not entirely on this node
-  bool plain_ = true;
+  bool plain_ = true;              // the result of can_update_in_place()
 };
 
 }  // namespace hemiola

@@ -13,7 +13,8 @@
 
 namespace hemiola {
 
-// The training and test examples, with the names of the classes and the class of each example.
+// A tabular data set: the training and test examples, with the names of the classes and the class
+// of each example.
 struct DenseTable : NamedExamples {
   Dictionary classes;
   BigArray<uint8_t> train_class, test_class;  // by example
@@ -32,14 +33,14 @@ void read_dense_table(const DataOptions& data, const LibsvmOptions& libsvm, cons
                       DenseTable& into);
 
 // Reads sparse examples whose classes a trained net is to predict, and stores them in `into.test`.
-// A label that is none of the classes becomes NaN.
+// Each label becomes its index in `classes`, or NaN if it is none of them.
 void read_sparse_to_score(const std::string& path, LibsvmOptions libsvm, const Runner& run,
                           const std::vector<std::string>& classes, DenseTable& into);
 
 // What predictions need in addition to the weights of the net.
 struct DenseColumns {
-  std::vector<std::string> classes;
-  std::vector<float> mean, deviation;  // by input
+  std::vector<std::string> classes;    // their names
+  std::vector<float> mean, deviation;  // by input, for normalising it
   // Describes the labels and columns of the training file, so that other files can be read in the
   // same way.
   std::string form;

@@ -19,7 +19,7 @@ namespace hemiola {
 struct KgeBatch {
   std::span<const KgeTriple> triples;
   // The negative samples. For the trainer KgeShared they are one set for the whole batch. For the
-  // trainer KgeOwn each triple has its own: false tails, then false heads.
+  // trainer KgeOwn each triple has its own: first the wrong tails, then the wrong heads.
   std::span<const Key> negatives;
   float rate = 0;     // the learning rate
   uint64_t seed = 0;  // for dropout
@@ -37,6 +37,8 @@ struct KgeBatch {
 // belongs to one thread.
 class KgeTrainer {
  public:
+  // `shape` has the sizes of the embeddings and says how they are scored, `options` has the
+  // hyperparameters, and `kernels` are the vectorised inner loops.
   KgeTrainer(const KgeShape& shape, const KgeOptions& options, const KgeKernels& kernels);
   virtual ~KgeTrainer() = default;
   KgeTrainer(const KgeTrainer&) = delete;
@@ -49,8 +51,8 @@ class KgeTrainer {
   // Returns the loss of one question from the `scores` of its n negatives and the score of its true
   // answer (`positive`), and replaces each score by the derivative of the loss with respect to it.
   float loss(float* scores, size_t n, float* positive) const;
-  // The optimiser's settings for the rows of a table, before the regularisation weights (L2 and N3)
-  // are multiplied by how often the batch uses a row.
+  // The optimiser's settings for the rows of a table. Its weights of the L2 penalty and of the N3
+  // penalty (the sum of cubed magnitudes) are not yet multiplied by how often the batch uses a row.
   KgeUpdate update_of(TableId table, float rate) const;
   // Converts the batch's relations into the form in which they are used for scoring, called *spread
   // form*. It differs from the stored row only for the model RotatE, whose angles become complex

@@ -36,8 +36,9 @@ struct KgeBlockLayout {
 
 class KgeBatchCursor {
  public:
-  // `work` names the epoch, the block and the worker's next block. `shape` has the sizes of the
-  // model, and `params` gives access to its embedding rows.
+  // `train` has all training triples, and `cut` divides them into blocks. `work` names the epoch,
+  // the block and the worker's next block. `shape` has the sizes of the model, and `params` gives
+  // access to its embedding rows.
   KgeBatchCursor(const KgeBlockLayout& cut, const TripleSpans& train, const KgeShape& shape,
                  const KgeOptions& options, const Work& work, Parameters& params);
   // Leaves the requests for the next block's negatives in Parameters::next_block_samples, where
@@ -50,7 +51,8 @@ class KgeBatchCursor {
   std::span<const KgeTriple> batch(uint32_t number) const;
 
   // Call this before training on batch `number`. It returns that batch's negatives as the row
-  // numbers of entities, and prefetches for the next `options.lookahead` batches.
+  // numbers of entities, and prefetches for the next `options.lookahead` batches. If
+  // `options.negatives` is 0, nothing is drawn and all entities serve as negatives.
   std::span<const Key> begin(uint32_t number);
 
  private:

@@ -40,10 +40,10 @@ class KgeDefaults {
     std::string name() const { return number_text(value); }
   };
 
-  // Registers three settings with the parser `settings`: model.negatives (the number of negative
-  // samples), model.n3 (the weight of the N3 penalty on the cubed magnitudes of the embeddings'
-  // components) and model.dropout. The other two settings, model.dim and train.learning_rate, are
-  // "auto" while they are 0 in KgeOptions.
+  // Five settings can be "auto". This registers three of them with the parser `settings`:
+  // model.negatives (the number of negative samples), model.n3 (the weight of the N3 penalty on the
+  // cubed magnitudes of the embeddings' components) and model.dropout. The other two, model.dim and
+  // train.learning_rate, are "auto" while they are 0 in KgeOptions, the model's hyperparameters.
   void declare(Settings& settings);
 
   // Whether `key` is one of these five settings.

@@ -17,7 +17,7 @@ enum class KgeMatch : unsigned char {
   dot,     // q . e
   l1,      // -sum |q - e|
   l2,      // -sqrt(sum (q - e)^2)
-  moduli,  // -sum |q - e| of complex numbers
+  moduli,  // -sum |q - e|, where the elements of q and e are complex numbers
 };
 
 // The parameters of the loss self_adversarial, a logistic loss that stresses high-scoring wrong

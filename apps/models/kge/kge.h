@@ -146,10 +146,11 @@ class KgeTask : public Task {
   std::vector<Metric> metrics(std::span<const double> sums) const override;
 
  private:
-  KgeBlockLayout cut() const;
+  KgeBlockLayout cut() const;  // divides the training triples into blocks and batches
   // How often each row of a table is in a training triple, plus `initial`.
   std::vector<float> uses_of_rows(TableId table, float initial = 0) const;
-  // How many steps all workers together have taken when this worker ends a batch of its block.
+  // How many steps all workers together have taken when this worker ends a batch of its block, if
+  // all workers are equally fast.
   uint64_t steps_until(const Work& work, uint32_t batch) const;
   uint32_t parts_of(const TripleSpans& spans) const;  // how many evaluation parts they need
 

@@ -27,8 +27,9 @@ struct KnownTriples {
   Triples training;    // of data.train, including the part that was held out for testing
   Triples evaluation;  // of data.valid and data.test
   // Earlier versions of Hemiola saved no triples. For their models the data files are looked for in
-  // the output folder of the training run. These members give the path of a training file, and of a
-  // validation or test file, that is not there; otherwise they are empty.
+  // the output folder of the training run. If the training file is not there, `missing_training`
+  // has its path, and `missing_evaluation` does the same for a validation or test file. Otherwise
+  // both are empty.
   std::string missing_training, missing_evaluation;
 };
 

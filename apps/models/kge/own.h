@@ -12,6 +12,8 @@ namespace hemiola {
 
 class KgeOwn : public KgeTrainer {
  public:
+  // `shape` has the kind of model and the sizes of its rows, and `kernels` the vectorised functions
+  // for scores, gradients and updates.
   KgeOwn(const KgeShape& shape, const KgeOptions& options, const KgeKernels& kernels);
   // Returns the sum of the losses of the batch.
   double train(const KgeBatch& batch, Parameters& params) override;
@@ -45,10 +47,11 @@ class KgeOwn : public KgeTrainer {
   KgeUpdate entity_step_, negative_step_, relation_step_;
   std::vector<Key> entity_keys_, relation_keys_;
   std::vector<float*> entity_rows_, relation_rows_;
-  // For the current question: the negatives' scores, the loss's derivatives with respect to them,
-  // the question's vector (which combines the given entity and the relation, and against which
-  // answers are scored), its gradient, and the gradient of one negative. spread_ is only for the
-  // model RotatE, and holds the relation with its angles expanded to complex numbers.
+  // Buffers for the current question. scores_ has the negatives' scores, and weights_ the loss's
+  // derivatives with respect to them. q_ is the question's vector, which combines the given entity
+  // and the relation, and against which answers are scored. dq_ is its gradient, and d_row_ the
+  // gradient of one negative. spread_ is only for the model RotatE, and holds the relation with its
+  // angles expanded to complex numbers.
   std::vector<float> scores_, weights_, q_, dq_, d_row_, spread_;
   // The gradients of the rows in Places.
   std::vector<float> d_entity_[2], d_relation_[2];

@@ -10,10 +10,11 @@
 
 namespace hemiola {
 
-// All relations here are in *spread form*, which spread() makes. It differs from the stored row
-// only under RotatE, whose angles become complex numbers.
+// All `relation` arguments are in *spread form*, which spread() computes from the relation's stored
+// row. The two differ only under RotatE, where each stored angle becomes a complex number.
 class KgeQuestions {
  public:
+  // `shape` gives the scorer and the sizes of the embeddings, and `kernels` the vectorised loops.
   KgeQuestions(const KgeShape& shape, const KgeKernels& kernels)
       : shape_(shape), kernels_(kernels) {}
 

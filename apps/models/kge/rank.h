@@ -87,7 +87,7 @@ class KgeRanking {
 
   const KgeShape& shape_;
   const KgeKernels& kernels_;
-  KgeQuestions questions_;
+  KgeQuestions questions_;  // computes the vectors of questions
   const KgeFilter& filter_;
   size_t ld_ = 0, ld_scores_ = 0;  // floats between two rows of q_, and of scores_
   std::vector<Count> counts_;      // by question

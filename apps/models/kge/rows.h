@@ -42,12 +42,12 @@ class KgeRows {
   // An entry of the hash table from key to slot, which uses open addressing. It is in use if its
   // `round` equals round_, so clear() empties the table by incrementing round_.
   struct Place {
-    uint32_t key = 0;  // this model's keys are 0 to n - 1, so 32 bits are enough
+    uint32_t key = 0;  // keys are consecutive row numbers, so 32 bits are enough
     uint32_t slot = 0;
     uint64_t round = 0;
   };
 
-  void grow();
+  void grow();  // enlarges the hash table
 
   TableId table_;
   uint64_t round_ = 1;  // grows with each clear()

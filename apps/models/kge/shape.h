@@ -27,10 +27,10 @@ inline constexpr KgeSide kKgeSides[] = {KgeSide::tail, KgeSide::head};
 
 struct KgeShape {
   KgeScorer scorer = KgeScorer::complex;  // the default is ComplEx
-  // How a question's vector is compared with a candidate's embedding: by dot product or by a
-  // distance.
+  // A question is turned into a vector. This says how that vector is compared with a candidate's
+  // embedding: by dot product or by a distance.
   KgeMatch match = KgeMatch::dot;
-  bool complex = false;        // rows have complex numbers
+  bool complex = false;        // embeddings consist of complex numbers
   bool reciprocal = false;     // questions about heads have relation rows of their own
   size_t dim = 0;              // numbers, real or complex, in an entity's embedding
   size_t values = 0;           // floats in an entity's embedding
@@ -39,8 +39,8 @@ struct KgeShape {
   // This differs from relation_values only for RotatE, whose angles are expanded to complex
   // numbers.
   size_t spread = 0;
-  uint32_t entities = 0;
-  uint32_t relations = 0;  // in the data; with reciprocal the table has twice as many
+  uint32_t entities = 0;   // how many there are in the data
+  uint32_t relations = 0;  // likewise; with `reciprocal`, the table has two rows for each
 
   KgeShape(const KgeOptions& options, uint32_t entities, uint32_t relations);
 

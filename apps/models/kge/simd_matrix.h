@@ -7,7 +7,7 @@
 // A *packed* matrix is stored as vertical strips (*panels*) of kPanel columns, each of which is
 // contiguous in memory. kWidth is the number of floats in a SIMD register, and Floats<W> is a
 // vector of W floats. On such vectors, root() is the square root, magnitude() the absolute value,
-// and all() puts one number into every lane.
+// rough_inverse_root() approximates 1 / sqrt(x), and all() puts one number into every lane.
 #pragma once
 
 #include "hemiola/kernels/simd_product.h"
@@ -18,6 +18,7 @@ namespace {
 
 constexpr size_t kPanel = 2 * kWidth;                   // columns in a panel
 constexpr size_t kDistanceRows = kWidth == 16 ? 6 : 3;  // questions that are scored together
+// A packed matrix whose panels are 2 registers wide. The last panel is padded with zeros.
 using Matrix = Packed<2, kPanel>;
 
 // Packs n rows of k floats, whose addresses `rows` gives, as the columns of a k x n matrix.
@@ -90,7 +91,7 @@ struct DistanceTile {
 };
 
 // Scores m questions against n packed answers by distance. `match` selects the L1 distance or the
-// sum of complex moduli.
+// sum of complex moduli. in_tiles() calls a DistanceTile for each group of questions.
 void distances(KgeMatch match, const float* q, size_t ld_q, size_t m, size_t k, const float* packed,
                size_t n, float* scores, size_t ld) {
   for (size_t j = 0; j < n; j += kPanel, packed += k * kPanel) {
@@ -142,6 +143,8 @@ struct DistanceGradients {
     }
   }
 
+  // Adds the gradients from the score of one question (`at`) and one answer to `to_q` and `to_e`.
+  // `weight` is that score's element of `w`.
   template <size_t W>
   HEMIOLA_INLINE void add_pair(const Floats<W>* at, const float* answer, float weight,
                                Floats<W>* to_q, Floats<W>* to_e) const {
@@ -161,6 +164,7 @@ struct DistanceGradients {
   }
 };
 
+// Runs DistanceGradients on all m questions, four at a time.
 template <bool kModuli>
 HEMIOLA_INLINE void gradients_of(const float* q, size_t ld_q, size_t m, size_t k, const float* e,
                                  size_t ld_e, size_t n, const float* w, size_t ld_w, float* dq,

@@ -7,9 +7,10 @@
 // row has its real parts first, and its imaginary parts from index `half` on.
 //
 // kWidth is the number of floats in a SIMD register, and Floats<W> is a vector of W floats. On such
-// vectors, root() is the square root, magnitude() the absolute value and larger() the maximum, and
-// all() puts one number into every lane. A Total accumulates a sum. HEMIOLA_LOAD(W, x, p) declares
-// x and loads it from p exactly once, because other threads may change the row meanwhile.
+// vectors, root() is the square root, inverse_root() its reciprocal, magnitude() the absolute value
+// and larger() the maximum, and all() puts one number into every lane. A Total accumulates a sum.
+// HEMIOLA_LOAD(W, x, p) declares x and loads it from p exactly once, because other threads may
+// change the row meanwhile, and HEMIOLA_STORE(W, p, x) writes x to such a row.
 #pragma once
 
 #include "models/kge/simd_matrix.h"
@@ -215,6 +216,7 @@ struct ProductPart {
   }
 };
 
+// out = a * b for each of n real numbers, or out += a * b with `add`.
 void product(float* out, const float* a, const float* b, size_t n, bool add) {
   ProductPart part{out, a, b, add};
   sweep<kWidth>(n, 0, part);
@@ -326,8 +328,8 @@ void update(float* row, float* g, const KgeUpdate& step) {
   sweep<kWidth>(n, 0, part);
 }
 
-// `above` and `equal` count in each lane of a full register, and the ..._rest members count the
-// remaining scores.
+// The loop body of count(). `above` and `equal` hold one counter for each lane of a full register.
+// The ..._rest members count among the last scores, which do not fill a register.
 struct CountPart {
   const float* scores;
   float than;

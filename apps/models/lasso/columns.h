@@ -9,10 +9,10 @@
 
 namespace hemiola {
 
-// A column is a range of `value`, with a range of `example` that says to which examples the values
-// belong. If at least half of the examples have the feature, its column is dense instead: it has a
-// value for every example, and nothing in `example`. A BigArray is a vector that may be stored in a
-// memory-mapped file.
+// A feature's column is a slice of the array `value`. A matching slice of the array `example` says
+// to which examples the values belong. If at least half of the examples have the feature, its
+// column is dense instead: it has a value for every example, and nothing in `example`. A BigArray
+// is a vector that may be stored in a memory-mapped file.
 struct FeatureColumns {
   uint32_t examples = 0;
   // By feature: where its column starts in `value` and in `example`. A last entry marks the end.
@@ -42,8 +42,9 @@ struct FeatureColumns {
     }
   }
 
-  // dot() and add() subtract centre() from the values, so that a column far from 0 loses no
-  // precision. centred_mean() is the mean of the column after that.
+  // dot() and add() subtract centre() from the values, so that they lose no precision if the values
+  // are far from 0. It is the mean for a dense column, and 0 for any other. centred_mean() is the
+  // mean of the column after this subtraction.
   double centre(uint32_t feature) const { return length(feature) == examples ? mean[feature] : 0; }
   double centred_mean(uint32_t feature) const { return mean[feature] - centre(feature); }
 

@@ -4,10 +4,11 @@
 //
 // There is one table (matrix of parameters), "weights", with a row for each feature and then one
 // for the bias. Each worker derives the residuals from the weights that it sees, so neither a
-// failure nor a stale read can make the two disagree. A block (the unit of work that a worker is
-// assigned) is a set of features, and is processed in one step. Wherever Task, the interface
-// between a model and the generic training loop (models/task.h), counts examples, this model counts
-// features.
+// failure nor a stale read can make residuals and weights disagree.
+//
+// A block (the unit of work that a worker is assigned) is a set of features, and is processed in
+// one step. Task (models/task.h) is the interface between a model and the generic training loop.
+// Wherever that interface counts examples, this model counts features.
 #pragma once
 
 #include "data/tabular/examples.h"
@@ -19,10 +20,9 @@ namespace hemiola {
 struct LassoOptions {
   double l1 = 0;  // 0: a hundredth of the smallest penalty that makes all weights 0
   double l2 = 0;
-  double rate =
-      // The fraction of the way to its optimum that a weight moves in one update. 0 chooses it
-      // automatically: the whole way, or less when the objective rises.
-      0;
+  // The fraction of the way to its optimum that a weight moves in one update. 0 chooses it
+  // automatically: the whole way, or less when the objective rises.
+  double rate = 0;
   uint32_t batch = 0;    // features in a block; 0: depends on `workers`
   uint32_t workers = 1;  // of the whole job
   uint32_t epochs = 0;   // how long training lasts; 0: until it has converged
@@ -75,7 +75,7 @@ class LassoTask : public Task {
   // new one, they are recomputed from scratch, so that rounding errors do not accumulate.
   Fit& fit_of(Parameters& params, std::optional<uint32_t> epoch) const;
   // The best new value for a weight that is now `from`. It assumes that all workers together move
-  // the scores `caution` times as far as this one does.
+  // the scores `caution` times as far as this worker does.
   Move best_move(const Fit& fit, uint32_t feature, float from, double l1, double caution) const;
   // Runs coordinate descent on the weights of one block.
   void descend(Fit& fit, std::span<const Key> block, double l1, std::span<float> weights) const;

@@ -14,10 +14,11 @@
 namespace hemiola {
 
 struct LdaBlock {
-  // For each of the block's documents, the position in the corpus of its first token. One more
-  // entry marks the end of the last document, and `first` and `steps` end with such an entry too.
+  // For each of the block's documents, the position in the corpus of its first token. Like `first`
+  // and `steps`, it has one more entry, which marks the end of the last range.
   std::span<const uint64_t> begin;
-  std::vector<LdaToken> tokens;  // the document and position of each token, sorted by word
+  // Each token's document and position, both counted from the start of the block, sorted by word.
+  std::vector<LdaToken> tokens;
   // The distinct words, in the order of `tokens`.
   std::vector<uint32_t> words;
   std::vector<uint32_t> first = {0};  // where each word begins in `tokens`

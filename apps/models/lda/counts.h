@@ -1,7 +1,14 @@
 // One worker's access to the parameter tables of the topic model LDA (latent Dirichlet allocation).
-// A table is a matrix whose rows all workers share, and a Key is the number of a row. The tables
-// hold the topic of each token (an occurrence of a word), the number of tokens in each topic for
-// each word and in total, and the Dirichlet priors (layout.h).
+// A table is a matrix whose rows all workers share, and a Key is the number of a row. A token is an
+// occurrence of a word, and the tokens of all documents are numbered consecutively. The tables
+// (layout.h) are:
+//
+//   tokens  the topic of each token
+//   words   for each word, the number of its tokens in each topic
+//   rare    replaces "words" for a *rare* word, which has no more tokens than there are topics,
+//           with the list of its tokens' topics
+//   totals  the number of all tokens in each topic
+//   priors  the Dirichlet priors, and the statistics from which they are learnt
 //
 // Between two barriers, only one worker changes the topic of a given token. So however stale a row
 // is, it counts this worker's own tokens correctly, and no count in it is negative.
@@ -36,8 +43,8 @@ class LdaCounts {
   // The number of tokens in each topic.
   std::vector<double> totals();
   // Adds `change` to the totals. They are the sum of several rows, because a float counts exactly
-  // only up to 2^24. The row is chosen by `begin`, the first token of the documents being
-  // processed.
+  // only up to 2^24. `begin` is the first token of the documents whose topics have changed, and
+  // selects the row.
   void add_totals(uint64_t begin, std::span<const float> change);
 
   LdaPriors priors();
@@ -48,12 +55,12 @@ class LdaCounts {
 
   // Hints that the rows of these words and of the totals will be used `step` steps from now.
   void prefetch(std::span<const uint32_t> words, uint32_t step);
-  // The row of each word, which is in the table "rare" for a rare word (see below), and otherwise
-  // in "words". The pointers are valid until the next step.
+  // The row of each word, which is in the table "rare" or "words". The pointers are valid until the
+  // worker's next training step.
   std::vector<float*> rows_of(std::span<const uint32_t> words, Access access);
   // counts() returns the number of the word's tokens in each topic. list() returns the topic of
-  // each of its tokens, and is only for rare words, which have no more tokens than there are
-  // topics. The results are valid until the next call.
+  // each of its tokens, and is only for rare words. `row` is the word's row from rows_of(). The
+  // results are valid until the next call.
   std::span<const float> counts(uint32_t word, const float* row);
   std::span<const uint16_t> list(uint32_t word, const float* row);
   // Changes the topics of a rare word's tokens, starting at position `first` of its list. `from`

@@ -32,7 +32,7 @@ class TopicDigits {
 
   // The number of digits in one float.
   uint32_t in_float() const { return in_float_; }
-  // The number of floats that hold so many digits.
+  // The number of floats that are needed for `digits` digits.
   uint64_t floats(uint64_t digits) const { return (digits + in_float_ - 1) / in_float_; }
   // Unpacks the first topics.size() digits of the floats at `from` into `topics`. A corrupt float
   // may give any topic, or a number that is too large to be one.

@@ -1,7 +1,7 @@
-// Latent Dirichlet allocation (Blei, Ng and Jordan, JMLR 2003) by collapsed Gibbs sampling on
-// tables (matrices of counts) that all workers share. An example is a *token*, which is one
-// occurrence of a word. Sampling assigns a topic to each token. layout.h describes the tables, and
-// sampler.h the sampling.
+// Latent Dirichlet allocation (Blei, Ng and Jordan, JMLR 2003) by collapsed Gibbs sampling
+// (sampler.h). An example is a *token*, which is one occurrence of a word, and sampling assigns a
+// topic to each token. These topics, their counts for each word and in total, and the priors are
+// kept in *tables*, matrices that all workers share (layout.h).
 //
 // A *block* is a range of documents that one worker samples in one go. If its node fails, only some
 // of the block's updates may have reached the tables, so that the counts no longer match the
@@ -56,11 +56,11 @@ class LdaTask final : public Task {
   uint32_t hook_rounds(Hook::When when) const override;
   void run_hook(const Hook& hook, Parameters& params) const override;
 
-  // The metrics are `perplexity` and `log_loss` (shares.h), on held-out documents if there are any,
-  // and `miscounted`, which is the number of tokens by which the words' topic counts disagree with
-  // the corpus and with the total count of each topic. An evaluation is divided into parts that
-  // workers compute separately. Each part adds metric_sums() statistics to `sums`, and metrics()
-  // gets their totals.
+  // The metrics are `perplexity` and its logarithm `log_loss` (shares.h), on held-out documents if
+  // there are any, and `miscounted`, which is the number of tokens by which the words' topic counts
+  // disagree with the corpus and with the total count of each topic. An evaluation is divided into
+  // parts that workers compute separately. Each part adds metric_sums() statistics to `sums`, and
+  // metrics() gets their totals.
   uint32_t evaluation_parts() const override { return kParts; }
   size_t metric_sums() const override { return 3; }
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
@@ -70,7 +70,8 @@ class LdaTask final : public Task {
   static constexpr uint32_t kParts = 16;
 
   bool learns_priors() const { return options_.alpha == 0 || options_.beta == 0; }
-  // These two replace missing or invalid values by default priors and by random topics.
+  // An LdaCounts is a worker's access to the tables. These two functions replace missing or invalid
+  // values by the initial priors and by random topics.
   void repair_priors(LdaCounts& counts) const;
   void repair_topics(const Hook& hook, LdaCounts& counts) const;
   void clear_counts(const Hook& hook, LdaCounts& counts) const;

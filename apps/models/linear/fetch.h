@@ -33,13 +33,16 @@ class LinearFetch {
   // `bias` is the key of the row that holds the bias.
   LinearFetch(TableId table, Key bias) : table_(table), bias_(bias) {}
 
-  // Collects the keys of these examples. Costs a look-up in a small hash table for each entry.
+  // Collects the distinct keys of a batch, followed by the key of the bias. `examples` has the
+  // indices of the batch's examples in `data`. Costs a look-up in a small hash table for each
+  // entry.
   void find(const SparseSpans& data, std::span<const uint32_t> examples);
   std::span<const Key> keys() const { return keys_; }
 
-  // Fetches the rows of the keys that find() has collected, for reading or for writing as `access`
-  // says. The results of at() and places() stay valid until the worker ends its training step, even
-  // if find() is called for the next batch meanwhile.
+  // Fetches the rows of the keys that find() has collected. `params` is the worker's interface to
+  // all tables. `access` says whether they will only be read or also written. The results of at()
+  // and places() stay valid until the worker ends its training step, even if find() is called for
+  // the next batch meanwhile.
   void fetch(Parameters& params, Access access);
 
   // For each entry of example i of the batch: the index of its row in at().

@@ -41,6 +41,7 @@ struct LinearEntries {
 
 inline constexpr size_t kLinearPadding = 16;
 
+// The four phases of a gradient step on one example, in the order in which they are called.
 struct LinearKernels {
   // `plain` is the scalar reference for tests, and `baseline` runs on any CPU.
   static const LinearKernels plain, baseline, avx2, avx512;  // kernels/vec.h

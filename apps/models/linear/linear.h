@@ -76,8 +76,9 @@ class LinearTask : public WeightsTask {
 
   // The metrics are log_loss, auc and accuracy for the logistic loss, and rmse for the squared loss
   // (LinearQuality). With l1 there is also `nonzeros`, the number of weights that are not 0. An
-  // evaluation is divided into parts, which workers compute separately. Each part adds to
-  // metric_sums() numbers (`sums`), and metrics() gets their totals.
+  // evaluation is divided into parts, which workers compute separately. evaluate() adds the results
+  // of one part to `sums`, which has metric_sums() elements, and metrics() gets the totals over all
+  // parts.
   uint32_t evaluation_parts() const override;
   size_t metric_sums() const override;
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
@@ -89,6 +90,7 @@ class LinearTask : public WeightsTask {
  private:
   // The learning rate and the penalties for a block.
   LinearStep step_for(const Work& work) const;
+  // The indices of a block's examples, in this epoch's shuffled order.
   std::vector<uint32_t> examples_of(uint32_t block, uint32_t epoch) const;
   double train_batches(std::span<const uint32_t> examples, const LinearStep& step,
                        Parameters& params) const;
@@ -98,8 +100,8 @@ class LinearTask : public WeightsTask {
   template <class Numbers>
   double train_batch(std::span<const uint32_t> batch, size_t count, const LinearPass::Rows& rows,
                      Numbers numbers, Latches& latches, LinearPass& pass) const;
-  // These call `use` with the model's output for each example, or with each weight, in [begin,
-  // end).
+  // for_scores() calls `use` with the model's output for each example in [begin, end), and
+  // for_weights() calls it with each weight in that range.
   template <class Use>
   void for_scores(const SparseSpans& data, size_t begin, size_t end, Parameters& params,
                   Use use) const;
@@ -113,7 +115,8 @@ class LinearTask : public WeightsTask {
   size_t longest_;                // the largest number of features in one example
   // By feature, the number of examples that have it. It is only filled under the scheme `merge`.
   std::vector<uint32_t> uses_;
-  std::vector<float> penalty_;  // by feature: examples / examples with it; empty: not needed
+  // By feature, the scale of its penalties (see the top of this file). Empty if it is not needed.
+  std::vector<float> penalty_;
 };
 
 }  // namespace hemiola

@@ -8,11 +8,11 @@
 
 namespace hemiola {
 
-// Scores a file in LIBSVM's format. `wanted` names the file and receives the output, and the result
-// holds statistics such as the quality of the predictions. Depending on `loss`, the output for each
-// example is the probability of the positive class (logistic), the predicted number (squared), or
-// the likeliest class and its probability (softmax). Features that the training data did not have
-// are ignored.
+// Scores a file in LIBSVM's format. `wanted` holds the file's path and a function that receives the
+// output. Depending on `loss`, the output for each example is the probability of the positive class
+// (logistic), the predicted number (squared), or the likeliest class and its probability (softmax).
+// Features that the training data did not have are ignored. Returns statistics, such as the quality
+// of the predictions if the file has labels.
 ScoredFile sparse_scores(LinearLoss loss, LibsvmOptions options, const ModelReader& model,
                          const ScoreRequest& wanted);
 // The same for tabular data such as a CSV file, under the logistic or the squared loss.

@@ -27,8 +27,8 @@
 
 namespace hemiola {
 
-// What predictions need besides the weights. text() has a line with the classes, then a line
-// "FEATURE CENTRE" for each centre that is not 0.
+// What predictions need besides the weights. text() serialises it as a line with the classes, then
+// a line "FEATURE CENTRE" for each centre that is not 0. parse() reads that text.
 struct SoftmaxForm {
   std::vector<float> classes;  // the labels, in ascending order
   std::vector<float> centre;   // by feature: what is subtracted from its values
@@ -86,9 +86,11 @@ class SoftmaxTask : public WeightsTask {
 
  private:
   struct Feature {
-    float per_size = 1;  // 1 / the typical distance of its values from their centre
-    float penalty = 0;   // one example's share of the L2 penalty, in units of that distance
-    float uses = 0;      // the number of training examples that have it
+    float per_size = 1;  // 1 / d, where d is the root mean square of its centred values
+    // The L2 penalty is divided among the examples that have the feature. This is the factor of one
+    // example's share, for values that are divided by d.
+    float penalty = 0;
+    float uses = 0;  // the number of training examples that have it
   };
   // One feature of an example, with its row of weights.
   struct Entry {
@@ -101,7 +103,8 @@ class SoftmaxTask : public WeightsTask {
   void compute_feature_statistics();
   // The examples on which the model is evaluated.
   const ExampleRows& tested() const { return test_.rows() > 0 ? test_ : train_; }
-  // Predicts each of the `examples` of `set`, and passes its class probabilities to `use`.
+  // Predicts each of the `examples` of `set`, and passes its class probabilities to `use`. `access`
+  // says whether the rows are only read or also changed.
   template <class Use>
   void for_probabilities(const ExampleRows& set, std::span<const uint32_t> examples, Access access,
                          Parameters& params, Use use) const;

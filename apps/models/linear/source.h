@@ -21,11 +21,12 @@ struct LoadedExamples {
   // the mean of the labels.
   std::map<std::string, double> facts;
 
-  // How many of the first features are unscaled numeric columns of tabular data.
+  // If the numeric columns of tabular data are used as they are (TableUse::plain), they are the
+  // first features, and this is their number. Otherwise it is 0.
   uint32_t plain_numbers = 0;
 
-  // Returns the key under which something that is computed from the training set, and is called
-  // `name`, is stored in the disk cache of parsed data.
+  // The disk cache of parsed data can also hold results that are computed from the training set.
+  // Returns the cache key for the result that is called `name`.
   CacheSource derived_source(const std::string& name) const;
   // Combines these examples with their task, the model that trains on them (models/task.h).
   // REQUIRES: the task's first parameter table has a row for each feature, then one for the bias.
@@ -49,7 +50,7 @@ class ExampleSource {
   // `use` is the kind of model for which the columns of tabular data are encoded as features.
   explicit ExampleSource(TableUse use = TableUse::linear) : use_(use) {}
 
-  // Registers the settings of the file format or generator that `data` selects with the parser `s`.
+  // Tells the parser `s` which settings exist for the file format or generator that `data` selects.
   void declare(Settings& s, const DataOptions& data);
   // `shape` has properties of the training run, such as its seed, and `run` is a parallel for loop.
   // Throws an Error that names the file and line if the data are invalid.
@@ -70,10 +71,11 @@ class ExampleSource {
             NamedExamples& into) const;
   void read_classes(const DataOptions& data, const Runner& run, WeightedExamples& into) const;
   LibsvmOptions file_options(const DataOptions& data, bool two_classes) const;
+  // Generates synthetic examples.
   GeneratedExamples make(Generator generator, uint64_t seed, const Runner& run) const;
 
-  TableUse use_;  // see the constructor
-  LibsvmOptions file_;
+  TableUse use_;
+  LibsvmOptions file_;  // the user's settings for LIBSVM's format
   // The settings of the three generators: for click prediction from categorical features, for
   // sparse logistic regression, and for the Lasso. `skew` is the exponent of the power law by which
   // features are drawn, and `signal` is the standard deviation of the true weights.

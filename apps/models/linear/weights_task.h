@@ -44,9 +44,11 @@ class WeightsTask : public Task {
   // Returns the plan for `merge`: the nodes' changes to a row are added up, and the sum is scaled
   // down according to AdaGrad's sums. `rate` is the learning rate, times the number of rows that
   // move one example's prediction in the same direction. `uses` says for each row how many examples
-  // have its feature. A row is merged sqrt(uses / kUsesForOneMerge) times per epoch (`times`).
-  // `examples` is how many examples a node must process between two merges for their cost to be
-  // negligible.
+  // have its feature.
+  //
+  // In the result, `times` says how often per epoch each row is merged, which is
+  // sqrt(uses / kUsesForOneMerge). `examples` is how many examples a node must process between two
+  // merges for the cost of merging to be negligible.
   static MergePlan adagrad_merge_plan(float rate, std::vector<float> uses) {
     constexpr float kUsesForOneMerge = 5;  // at 50, the model is 3 % worse on 16 nodes
     return {.rule = MergePlan::Rule::adagrad,

@@ -1,6 +1,6 @@
-// The inner loop of matrix factorisation, for each instruction set. This header must not contain
-// inline functions, because files that are compiled for different instruction sets include it
-// (kernels/vec_kernels.h).
+// The inner loop of matrix factorisation, compiled once for each instruction set. This header must
+// not define inline functions, because the linker might keep a version with instructions that the
+// machine lacks (kernels/vec_kernels.h).
 #pragma once
 
 #include "hemiola/kernels/row_places.h"
@@ -16,7 +16,7 @@ struct MfRating {
 // The settings of a gradient step. Each user and each item has a row of floats, which holds its
 // latent factors, the bias (optional), and with AdaGrad a sum of squared gradients.
 struct MfStep {
-  size_t factors = 0;   // their number in a row
+  size_t factors = 0;   // the number of latent factors in a row
   bool biases = false;  // whether rows have a bias
   bool adagrad = false;
   float rate = 0;      // the learning rate
@@ -28,8 +28,9 @@ struct MfStep {
 };
 
 struct MfKernels {
-  // `plain` is the scalar reference for tests, and `baseline` runs on any CPU.
-  static const MfKernels plain, baseline, avx2, avx512;  // kernels/vec.h
+  // The versions, of which kernels/vec.h selects one. `plain` is the scalar reference for tests,
+  // and `baseline` runs on any CPU.
+  static const MfKernels plain, baseline, avx2, avx512;
 
   // A stochastic gradient step for each rating, in order and in place. `users` and `items` give the
   // address of each row. Returns the sum of squared errors, each taken before its step. Other

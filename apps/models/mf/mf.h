@@ -48,8 +48,8 @@ struct MfOptions {
   float bias_l2 = 0.02f;  // the same for their biases
   // The range of the initial factors. A larger one learns faster at first, but ends worse.
   float init_scale = 0.03f;
-  // The scale that was saved in the checkpoint from which training resumes. If it is not set, it is
-  // computed from the ratings.
+  // The normalisation that was saved in the checkpoint from which training resumes. If it is not
+  // set, it is computed from the ratings.
   std::optional<MfScale> scale;
   // Ratings in a step. 0 means a whole block, or with several workers about 1 % of a worker's
   // ratings, which limits the harm of stale rows.
@@ -68,7 +68,7 @@ struct MfData {
   RatingSpans test;   // must outlive the task
   uint32_t users = 0;
   uint32_t items = 0;
-  // The trained model's recommendations for a user leave out the items that a user has already
+  // The trained model's recommendations for a user leave out the items that this user has already
   // rated.
   bool knows_test = false;           // whether the items of `test` also count as already rated
   std::vector<UserItem> known = {};  // further pairs that count as already rated
@@ -99,6 +99,8 @@ class MfTask : public Task {
   std::vector<std::vector<RowKind>> row_kinds() const override {
     return {{{"user", users_}, {"item", items_}}};
   }
+  // Under `rotate`: how the users' and the items' rows are divided into partitions. Otherwise
+  // empty.
   std::vector<RowPartitions> partitions() const override;
   // The numbers that are saved with the model: users, items, factors, biases (0 or 1), mean and
   // unit.
@@ -115,7 +117,8 @@ class MfTask : public Task {
   // The loss of always predicting the mean rating.
   double baseline_loss() const override;
   // How the nodes' changes are combined under the scheme `merge`, a variant of local SGD: as their
-  // mean, or with AdaGrad as a sum that is scaled down for each row.
+  // mean, or with AdaGrad as a sum that is scaled down for each row. The rate counts twice because
+  // two rows move each prediction, and 1 is AdaGrad's epsilon.
   MergePlan merge_plan() const override {
     if (options_.optimizer != Optimizer::adagrad) return {};
     return {MergePlan::Rule::adagrad, 2 * options_.rate, 1};

@@ -10,6 +10,8 @@
 
 namespace hemiola {
 
+// The model and its training data, behind the interface that the training loop calls. In the
+// methods, `params` is a worker's access to the rows.
 class AlsTask final : public RankingTask {
  public:
   // `clicks` is the training set, and `tested` is the test set, if there is one.
@@ -18,15 +20,15 @@ class AlsTask final : public RankingTask {
   // Named numbers that are saved with the model.
   std::map<std::string, double> facts() const override;
   // Under the synchronisation scheme `merge`, nodes train their own copies of the model and combine
-  // their changes. The rule `short_sum` adds the changes up, and clips a sum with a large norm, but
-  // never below the largest change of one node. So an update that only one node has made is not
-  // diluted. `times`, the number of merges of each row during an epoch, is all zeros, so rows are
-  // merged only at the end of an epoch.
+  // their changes. The rule `short_sum` adds the changes up and clips the norm of the sum, but
+  // never below that of the largest single change. An update that only one node has made is
+  // therefore not diluted. `times`, the number of merges of each row during an epoch, is all zeros,
+  // so rows are merged only at the end of an epoch.
   MergePlan merge_plan() const override {
     return {.rule = MergePlan::Rule::short_sum, .times = {std::vector<float>(users_ + items_)}};
   }
-  // Lists the blocks, the units of work that workers are assigned. Both blocks and steps are ranges
-  // of clicks. A row is fitted in the step that has its first click.
+  // Lists the blocks, the units of work that workers are assigned. A block is a range of clicks,
+  // which a worker processes in batches. A row is fitted in the batch that has its first click.
   BlockPlan plan(uint32_t workers) const override;
   // Fits the rows of the block that `work` names, and returns their summed loss and the number of
   // clicks.

@@ -23,14 +23,15 @@ class BprTask final : public RankingTask {
   std::vector<TableSpec> tables() const override;
   std::vector<SamplerSpec> samplers() const override;  // how negatives are drawn
   // How nodes combine their updates when each trains its own copy of the model (merge_plan.h). They
-  // add up their changes to a row, and scale the sum down according to AdaGrad's sums. The scaling
-  // takes the learning rate times 3, because a user and two items move each prediction. The 1 is
-  // AdaGrad's epsilon.
+  // add up their changes to a row, and scale the total down according to AdaGrad's sums of squared
+  // gradients. That scaling needs the learning rate times the number of rows that move one
+  // prediction, which is 3: a user and two items. The last argument is AdaGrad's epsilon.
   MergePlan merge_plan() const override { return {MergePlan::Rule::adagrad, 3 * options_.rate, 1}; }
   // Divides the clicks into *blocks*, the units of work that are assigned to workers. A block has
   // all clicks of its users, so no other worker changes the rows of these users.
   BlockPlan plan(uint32_t workers) const override;
-  // Trains on the block that `work` names, and returns its summed loss.
+  // Trains on the block that `work` names, and returns its summed loss. `params` gives access to
+  // the rows of the table.
   LossSum train(const Work& work, Parameters& params) const override;
 };
 

@@ -75,7 +75,7 @@ class Clicks {
   }
 
   uint32_t item_count_ = 0;
-  std::vector<size_t> first_;  // where each user's items begin in items_, and finally its size
+  std::vector<size_t> first_;  // where each user's items begin in items_, then items_.size()
   std::vector<uint32_t> items_;
   std::vector<float> weights_;  // one for each of items_, or none
 };

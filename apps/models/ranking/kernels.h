@@ -42,8 +42,8 @@ struct RankingKernels {
               float* sum) = nullptr;
   // Computes a gradient step for the three `rows`, which are those of a user, a clicked item and a
   // negative sample (an item that should rank lower). Adds the step to the three rows of `to`,
-  // which may be `rows` themselves. `pull` is minus the derivative of the loss with respect to the
-  // clicked item's score minus the negative's.
+  // which may be `rows` themselves. `pull` is -dL/dx, where L is the loss and x is the clicked
+  // item's score minus the negative sample's score.
   void (*step)(float* const* rows, float pull, const RankingStep& step, float* const* to) = nullptr;
 };
 

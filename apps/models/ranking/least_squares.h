@@ -1,7 +1,8 @@
 // One step of alternating least squares on clicks (implicit feedback). It finds the best row
-// (embedding) for a user while the rows of all items are fixed, or the other way round. The row's
-// score s for one of the fixed rows is their dot product. A user's clicks are the items that they
-// clicked, and an item's clicks are the users who clicked it. The row's loss is
+// (embedding) for a user while the rows of all items are fixed, or the other way round. A user's
+// clicks are the items that they clicked, and an item's clicks are the users who clicked it. Each
+// fixed row has a score s, which is its dot product with the row being solved for. The loss of that
+// row is
 //
 //   sum over its clicks of weight * (1 - s)^2  +  unclicked * sum over the rest of s^2
 //     +  penalty * |row|^2
@@ -38,8 +39,8 @@ class LeastSquares {
   };
   // Returns the change of `row` after `steps` conjugate gradient steps; it reaches the minimum if
   // `steps` equals `factors`. `clicked` holds the fixed rows of its clicks. The first
-  // weights.size() clicks have these `weights`, and the remaining ones have the weight 1. REQUIRES:
-  // the rows `clicked` were passed to add_others().
+  // weights.size() clicks have these `weights`, and the remaining ones have the weight 1.
+  // REQUIRES: the rows `clicked` were passed to add_others().
   Solution solve(const float* row, Rows clicked, size_t steps, std::span<const float> weights = {});
 
  private:

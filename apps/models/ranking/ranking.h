@@ -33,8 +33,8 @@ struct RankingOptions {
   float rate = 1;
   uint32_t batch = 4096;    // clicks in a step
   bool knows_test = false;  // whether RankingTask::known() lists the test clicks too
-  // Further clicks for RankingTask::known(), sorted: those of an earlier model that is trained
-  // further.
+  // When an earlier model is trained further: the clicks that were saved with it, sorted.
+  // RankingTask::known() lists them too.
   std::vector<UserItem> known;
   Parallelism parallelism;  // how many workers train, and how they synchronise
   uint64_t seed = 1;
@@ -63,8 +63,8 @@ class RankingTask : public Task {
 
   // The evaluation ranks each user's test items among the items that other users, but not this one,
   // clicked in the training set. It uses at most 10,000 users. These are divided into
-  // evaluation_parts() parts, which workers evaluate separately. Each part adds to metric_sums()
-  // numbers in `sums`, and metrics() gets their totals.
+  // evaluation_parts() parts, which workers evaluate separately. evaluate() adds the results of one
+  // part to `sums`, whose length is metric_sums(), and metrics() gets the totals over all parts.
 
   uint32_t evaluation_parts() const override;
   size_t metric_sums() const override;
@@ -78,13 +78,15 @@ class RankingTask : public Task {
   const Clicks& test() const { return test_ ? *test_ : clicks_; }
 
  protected:
-  static constexpr TableId kFactors{0};
+  static constexpr TableId kFactors{0};  // the table "factors"
 
+  // A row's key is its number in the table.
   Key item_key(uint32_t item) const { return Key{users_ + item}; }
   // Fetches the rows with these keys, and stores a pointer to each in `out`.
   static void find_rows(std::span<const Key> keys, Access access, Parameters& params,
                         std::vector<float*>& out);
-  // Returns `loss`, or throws Error if it is not finite. `work` identifies the block and the epoch.
+  // Returns `loss`, or throws Error if it is not finite. `work` says on which part of the data and
+  // in which epoch the loss was computed.
   static LossSum finite(LossSum loss, const Work& work);
 
   RankingOptions options_;

@@ -52,7 +52,8 @@ struct Learner {
         tables(task.tables(), by_pointer),
         params(tables, task.samplers(), 3, by_pointer) {}
 
-  // Trains on all blocks (parts of the training data) once, and returns the summed loss.
+  // Runs the epoch with this number: trains once on each block (part) of the training data.
+  // Returns the summed loss.
   LossSum epoch(uint32_t number) {
     LossSum sum;
     for (uint32_t b = 0; b < task.plan(1).blocks.size(); ++b) {

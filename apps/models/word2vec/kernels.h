@@ -8,10 +8,11 @@
 
 namespace hemiola {
 
-// Groups of training pairs (input word, output word) that share their output rows. `inputs` and
-// `outputs` hold word indices. Group g has the next counts[g] entries of `inputs`, and
-// `width` entries from outputs[g * width] on: the positive word (the one that occurs in the text),
-// then width - 1 negative samples. A sample equal to the positive word is skipped.
+// Training examples in groups. Each input word of a group is trained against the same `width`
+// output words: the positive word, which occurs near it in the text, then width - 1 negative
+// samples. A sample equal to the positive word is skipped. `inputs` and `outputs` hold word
+// indices. Group g has the next counts[g] entries of `inputs`, and the `width` entries from
+// outputs[g * width] on.
 //
 // A RowPlaces gives the addresses of rows. It is either an array that is indexed by word, or a list
 // of pointers `at`, in which at[i] is the row of inputs[i] or outputs[i].
@@ -41,7 +42,7 @@ struct Word2VecKernels {
   double (*train)(const Word2VecGroups& groups, const RowPlaces& input, const RowPlaces& output,
                   const Word2VecStep& step) = nullptr;
 
-  // Computes the factors of one pair's gradient step without changing any row:
+  // Computes the factors of the gradient step for one input row x, without changing any row:
   // gains[j] = -rate * d loss / d (x.y_j). Returns the loss. `rows` points to the `width` output
   // rows y_j, and `outputs` lists their words.
   double (*gains)(const float* x, const float* const* rows, const unsigned* outputs, size_t width,

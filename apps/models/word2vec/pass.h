@@ -46,13 +46,15 @@ class Word2VecPass {
   uint32_t draws(const Word2VecSpan& span) const;  // the number of negative samples it needs
   // Requests the rows and negative samples for the step that is `ahead` steps from now.
   void announce(size_t ahead);
+  // The part of announce() that requests the rows of the words in `span`.
   void prefetch(const Block& block, const Word2VecSpan& span, size_t ahead);
   // Draws the step's negative samples, and lists its words in inputs_, outputs_ and counts_.
   void lay_out(const Planned& step);
   // Sets `rows` to writable pointers to the embeddings of `words` in `table`.
   void find_rows(TableId table, std::span<const uint32_t> words, std::vector<float*>& rows);
-  // Trains on the words that lay_out() has listed, and returns the loss. `input` and `output` give
-  // the addresses of their rows, and `step` has the dimension and the learning rate.
+  // Trains on the words that lay_out() has listed, and returns the loss. `groups` refers to those
+  // lists (see inputs_ below), `input` and `output` give the addresses of the words' rows, and
+  // `step` has the dimension and the learning rate.
   double train_laid_out(const Word2VecGroups& groups, const RowPlaces& input,
                         const RowPlaces& output, const Word2VecStep& step);
   // The same for tables whose rows may be changed only under a latch (a short-term lock).
@@ -73,9 +75,8 @@ class Word2VecPass {
   // The step's words, in *groups*. A group consists of a centre word and its negatives, which are
   // in outputs_, and the neighbours that are trained against them, which are in inputs_. Group g
   // has counts_[g] neighbours if shape_.shared is set, and otherwise one.
-  std::vector<uint32_t> inputs_, outputs_, counts_;  // as in Word2VecGroups
-  // The number of groups.
-  size_t groups_ = 0;
+  std::vector<uint32_t> inputs_, outputs_, counts_;
+  size_t groups_ = 0;                             // the number of groups
   std::vector<float*> input_rows_, output_rows_;  // of inputs_ and outputs_
   std::vector<float> before_, change_;            // an input row before its update, and the update
 };

@@ -79,23 +79,25 @@ class Word2VecTask : public Task {
   std::vector<TableSpec> tables() const override;
   std::vector<std::vector<RowKind>> row_kinds() const override;  // says that rows stand for words
   std::vector<SamplerSpec> samplers() const override;  // the distribution of the negatives
-  MergePlan merge_plan() const override;  // how nodes combine their updates in local SGD
+  // How nodes combine their updates under `merge`, Hemiola's variant of local SGD.
+  MergePlan merge_plan() const override;
   // A worker must know its next block in advance, to prefetch that block's rows.
   bool looks_ahead() const override { return true; }
   // Divides the text into blocks. The result depends on Word2VecOptions::workers, not on the
   // argument.
   BlockPlan plan(uint32_t workers) const override;
 
-  // Trains on one block. Each word of the text counts as an example, even if subsampling skips it.
-  // The loss is the sum over all pairs of words. Throws Error if it is no longer finite.
+  // Trains on the block that `work` names, and accesses the tables through `params`. Each word of
+  // the text counts as an example, even if subsampling skips it. The loss is the sum over all pairs
+  // of words. Throws Error if it is no longer finite.
   LossSum train(const Work& work, Parameters& params) const override;
 
   // An evaluation is divided into parts, which are distributed among the workers. Each part adds to
   // metric_sums() sums, from which metrics() computes the results. The metrics analogy, semantic
   // and syntactic are the shares of correct answers among all, the semantic and the syntactic
-  // analogies. For each data set of word similarities, the rank correlation with its scores
-  // follows. held_out_loss is the training loss on held-out sentences. Metrics without questions or
-  // sentences are left out.
+  // analogies. Each data set of word similarities has one metric: the rank correlation between its
+  // scores and the similarities of the vectors. held_out_loss is the training loss on held-out
+  // sentences. Metrics without questions or sentences are left out.
   uint32_t evaluation_parts() const override {
     return evaluation_.parts() + (held_out_ ? held_out_->parts() : 0);
   }

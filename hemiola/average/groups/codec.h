@@ -4,13 +4,16 @@
 //
 // The model is cut into *blocks*, which are contiguous ranges of its parameters. Each member of a
 // group averages one block, as its *owner*, and returns to each other member a *delta*, the change
-// that takes that member's values to the mean. A member sends the owner of a block the difference
-// from what the owner already knows of that block. Both ends keep track of what the owner knows by
-// adding up the decoded differences, as in schemes/link_copies.h, so the codec's error is part of
-// the next difference. The owner returns encoded deltas, and chooses its own delta so that all add
-// up to zero. The sum over the group is therefore preserved whatever the codec drops. What the
-// codec drops from a delta is not added to a later delta, so `groups` accepts only codecs with
-// small errors, namely bf16 and quantisation to 8 or 4 bits (require_codec_fits()).
+// that takes that member's values to the mean.
+//
+// A member does not send its values of a block, but their difference from the values that the owner
+// last knew it to have. Both ends track those by adding up the decoded differences, as in
+// schemes/link_copies.h, so the codec's error is part of the next difference.
+//
+// The owner encodes the deltas, and chooses its own delta so that all add up to zero. The sum over
+// the group is therefore preserved whatever the codec drops. What the codec drops from a delta is
+// not added to a later delta, so `groups` accepts only codecs with small errors, namely bf16 and
+// quantisation to 8 or 4 bits (require_codec_fits()).
 //
 // When two groups average with each other (a *trade*), the difference between the two groups' means
 // goes to all members of both. Each range of values has one owner in each of the two groups, and

@@ -25,12 +25,12 @@
 namespace hemiola {
 
 struct GroupSettings {
-  // How many members must be ready for a round to begin.
+  // How many members must be ready or idle for a round to begin.
   uint32_t enough = 1;
   uint32_t trade_every = 1;  // the number of rounds between proposals of a trade; 0: never
   // Once a ready member has waited this long, two ready members suffice. 0 means no timeout.
   Duration patience{};
-  uint64_t seed = 1;
+  uint64_t seed = 1;  // for the random choice of the group to trade with
   // A deliberate defect, which tests must detect: members that were not ready get the result of a
   // round too.
   bool model_to_all = false;
@@ -87,7 +87,7 @@ class GroupController {
  private:
   struct OpenRound {
     std::vector<WorkerId> taken;  // the participants, in ascending order
-    size_t left = 0;              // members that lack deltas
+    size_t left = 0;              // participants that have not sent `done`
     uint32_t trades = 0;          // the number of trades begun before this round
     bool in_trade = false;        // a trade was running when this round began
   };
@@ -102,7 +102,7 @@ class GroupController {
     uint32_t other = 0;  // the other group's number
     uint32_t other_size = 0;
     std::vector<WorkerId> other_owners;  // its members that each hold a slice of its mean
-    size_t left = 0;  // members that lack deltas; once closed, that have not sent `ended`
+    size_t left = 0;  // members that have not sent `done` or, once closed, `ended`
     // Whether the other group's controller has sent `done` or `close`, and whether it has sent
     // `ended`.
     bool other_ready = false, other_ended = false;
@@ -129,9 +129,9 @@ class GroupController {
   // Handles a message from the controller of another group.
   void on_other(const GroupMessage& message, Instant now);
   std::vector<uint32_t> available_members() const;  // indexes of the ready and the idle ones
+  // The counts and conditions from which try_begin_round() decides.
   GroupState state(Instant now) const;
-  // Begins a round if the group need not wait for further members. "Close" here means to fix the
-  // set of participants, and is unrelated to the message `close`.
+  // Begins a round if the group need not wait for further members.
   void try_begin_round(Instant now);
   void begin_round();
   void end_round(Instant now);

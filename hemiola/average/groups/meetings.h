@@ -23,11 +23,10 @@ class GroupMeetings {
   // Records that these members, given by their indices in the group, take part in a round.
   void met(std::span<const uint32_t> members);
 
-  // `members` are those that are ready for the next round. Returns true if the group has split:
-  // these members have only met each other, and the absent ones only each other. The round should
-  // then wait for one of the absent. It is never true if a round needs more than half of the group.
-  // A single slow member does not count as a split either: at least two of the absent members must
-  // have met each other.
+  // `members` are those that are ready for the next round. Returns true if the group has split: the
+  // ready members have all met each other, and at least two absent members have met each other but
+  // none of the ready ones. The round should then wait for an absent member. A single slow member
+  // is thus no split, and a group never splits if a round needs more than half of it.
   bool apart(std::span<const uint32_t> members) const;
 
  private:

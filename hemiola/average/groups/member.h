@@ -146,7 +146,9 @@ class GroupMember {
 
   void begin_trade(Work& work, const GroupMessage& message);
   void send_mean_window(Work& work, uint32_t segment);
+  // Handles a chunk of the other group's mean.
   void on_block_mean(Work& work, const GroupMessage& message);
+  // Handles the message `chunk_taken`.
   void on_taken(Work& work, const GroupMessage& message);
 
   ReplicaGroup& replica_group_;

@@ -2,13 +2,15 @@
 // scheme each worker trains its own copy of the model, and the workers average their copies in
 // groups.
 //
-// Members of a group average by cutting the model's parameters into slices, called *blocks*. The
-// member that owns a block computes its mean, and sends each participant a *delta*, the correction
-// that leads to that mean. The group's first worker, its *controller*, coordinates this. Values
-// travel in *chunks* of bounded size. A *segment* is the range of values that is cut into chunks: a
-// block, or between two groups the overlap of a block of each. A *plan* is a numbered assignment of
-// workers to groups, which worker 0 may replace according to the workers' speeds, and a *tail* is
-// the payload that follows a message's header.
+// Members of a group average by cutting the model's parameters (its *values*) into slices, called
+// *blocks*. The member that owns a block computes its mean, and sends each participant a *delta*,
+// the correction that leads to that mean. The group's first worker, its *controller*, coordinates
+// this. A *plan* is a numbered assignment of workers to groups, which worker 0 may replace
+// according to the workers' speeds.
+//
+// Values travel in *chunks* of bounded size. The range of values that is cut into chunks is called
+// a *segment*. Within a group it is a block, and between two groups it is the overlap of a block of
+// each.
 #pragma once
 
 #include <span>
@@ -25,17 +27,18 @@ enum class GroupWork : uint32_t {
   trade,  // the group's mean is averaged with another group's
 };
 
-// The header of every message. The messages and their payloads are:
+// The header of every message. The payload that follows it is called the *tail*. The messages and
+// their tails are:
 //
 // Between the members and the controller of a group:
 //   member_ready  to the controller: a ReadyTail
 //   begin_round   to members: a round begins; a Participant for each member in it
 //   trade         to members: a trade begins; a TradeTail, then both groups' owners of blocks
 //   done          to the controller: the member has added all deltas
-//   close         to members: all have done so
+//   close         to members: all members have sent `done`
 //   ended         to the controller: the member has seen `close`
-//   drained       to a member without work left: nothing is in flight in the group; `id` is the
-//                 ReadyTail::sequence of that member's last member_ready
+//   drained       to a member without work left: nothing that this group began is in flight; `id`
+//                 is the ReadyTail::sequence of that member's last member_ready
 //   regrouped     to members: the number of the new plan and the workers of all its groups
 //
 // Between members, each about one chunk of a segment (member.h):

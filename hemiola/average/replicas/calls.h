@@ -42,9 +42,9 @@ struct IdleCall : AverageCall {
 };
 
 // Posted by all workers of the job after a pass. Completes when every node has the exact mean of
-// all replicas, in ReplicaSet::mean(); the replicas do not change. Under the scheme `merge`
-// (schemes/merging.h), in which the nodes periodically combine their changes to the rows of the
-// model's matrices, they instead do so once more for all rows.
+// all replicas, in ReplicaSet::mean(); the replicas do not change. The scheme `merge`
+// (schemes/merging.h) is an exception. Its nodes periodically combine their changes to some rows of
+// the model's matrices, and this call makes them combine their changes to all rows.
 //
 // A replica is *borrowed* if it lies in arrays of the user's training code, on which the scheme
 // works directly (replica.h). Such replicas are overwritten with their mean, and `reasons` is then

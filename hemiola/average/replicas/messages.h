@@ -60,7 +60,7 @@ Bytes with_floats(const Head& head, std::span<const float> floats) {
 }
 
 // Kind::idle: the worker has no work left in this pass over the training data, and all exchanges
-// that it began are complete. As `worker`, kNoWorker stands for all workers.
+// that it began are complete. If `worker` is kNoWorker, this holds for all workers.
 struct IdleHead {
   uint32_t pass = 0;
   WorkerId worker;

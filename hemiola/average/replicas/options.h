@@ -4,6 +4,7 @@
 //
 //   gossip          a worker proposes to average with one partner, which answers with its values
 //   pushsum         workers send shares of their values and of a weight (the *mass*) to neighbours
+//   consensus       a worker averages with all its neighbours in the communication graph
 //   backup workers  a worker averages with those of its neighbours that are ready in time
 //   groups          small groups average when enough members are ready; pairs of groups average too
 //   outer           local SGD in which a second (outer) optimiser applies the workers' mean change
@@ -80,9 +81,9 @@ struct AverageOptions {
   // proportion to the examples that they have trained on.
   bool equal_weights = false;
   // diloco: training begins with synchronous steps, in which all nodes sum their gradients, before
-  // the workers start to train separately. These are the share of all planned steps that are
-  // synchronous, and the limit on their number. They apply to training loops that are written with
-  // hemiola/exact_steps.h.
+  // the workers start to train separately. `warm_start` is the share of all planned steps that
+  // are synchronous, and `warm_start_limit` the limit on their number. Both apply to training loops
+  // that are written with hemiola/exact_steps.h.
   double warm_start = 0.1;
   uint32_t warm_start_limit = 1000;
 
@@ -98,8 +99,9 @@ struct AverageOptions {
   // How to weight a stale step, which is one during which averaging changed the worker's values.
   DelayRule delay;
 
-  // Whether a worker that missed rounds takes larger steps, so that the data of slow workers weigh
-  // as much as those of others. The factor acts like a higher learning rate, so it is capped at
+  // consensus, backup workers: whether a worker that missed rounds takes larger steps, so that the
+  // data of slow workers weigh as much as those of others. A step is multiplied by 1 plus the
+  // number of rounds just missed. That acts like a higher learning rate, so the factor is capped at
   // `correction_most`.
   bool correct_participation = false;
   double correction_most = 4;
@@ -110,10 +112,10 @@ struct AverageOptions {
   // embeddings of rare words.
   bool idle_workers_count = false;
 
-  // The scheme `merge`, in which the nodes periodically combine their changes (schemes/merging.h).
+  // merge: how the nodes combine their changes (schemes/merging.h).
   MergePlan merge;
   uint32_t merge_rounds = 1;  // rounds per pass over the data
-  uint64_t merge_after = 1;   // a node's examples between two rounds
+  uint64_t merge_after = 1;   // the examples that a node trains on between two rounds
 
   AverageSabotage sabotage = AverageSabotage::none;
 };

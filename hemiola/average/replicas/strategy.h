@@ -3,12 +3,14 @@
 //
 // Each worker trains its own copy of the model (its *replica*), whose parameters, as one flat
 // vector of floats, are its *values*. They are exchanged in pieces called *chunks*. The worker
-// itself trains in its *rows*, which hold the same parameters as matrices, possibly in separate
-// memory. A Strategy decides who averages with whom, when, and who waits for whom. Each node has
-// one, which acts for all workers of that node. It sees the workers through a ReplicaGroup, and it
-// sends messages between workers even if they are on the same node. It sends them by adding them to
-// an Outbox, which the event loop empties. Messages from one node to another arrive exactly once
-// and in order, also when connections break.
+// itself trains in its *rows*, which are the same parameters arranged as matrices, possibly in
+// separate memory.
+//
+// A Strategy decides who averages with whom, when, and who waits for whom. Each node has one, which
+// acts for all workers of that node. It sees the workers through a ReplicaGroup, and it sends
+// messages between workers even if they are on the same node. It sends them by adding them to an
+// Outbox, which the event loop empties. Messages from one node to another arrive exactly once and
+// in order, also when connections break.
 //
 // For each worker the calls alternate until the worker runs out of data:
 //
@@ -118,9 +120,9 @@ class ReplicaGroup {
   // below 1, the missing share is taken from the worker's previous model instead, because the
   // division would amplify its steps.
   void update_rows(WorkerId worker, std::span<const double> masses);
-  // Sets the values to that model instead, so that their mass is 1.
+  // Computes the same model as update_rows(), but stores it in the values, whose mass is then 1.
   void fold_in_masses(WorkerId worker, std::span<const double> masses);
-  // The factors of the values and of the previous model in that model.
+  // The two weights with which these functions combine the values and the previous model.
   std::vector<Replica::Blend> blends_for(std::span<const double> masses) const;
 
   ReplicaSet& replicas_;
@@ -160,8 +162,9 @@ class Strategy {
   // Whether this node has also completed the exchanges that others began. Called when all workers
   // of the job are idle and have completed their own exchanges.
   virtual bool all_exchanges_complete() const { return true; }
-  // Whether a node must hear from each other node itself that it is idle, because only then have
-  // all of that node's earlier messages arrived. Otherwise node 0 collects these announcements.
+  // Each node announces when its workers are idle. Returns whether every node must receive these
+  // announcements directly from their senders, because only that shows that all earlier messages
+  // of a sender have arrived. Otherwise node 0 collects them.
   virtual bool needs_idle_from_each_node() const { return true; }
   // Under push-sum, a gossip scheme in which workers send shares of their values one way, each
   // chunk has a scalar weight, its *mass*. The worker's model is its values divided by the mass of
@@ -179,9 +182,9 @@ class Strategy {
   // Whom the worker waits for, as part of a sentence: "worker 3".
   virtual std::string waits_for(WorkerId) const = 0;
 
-  // The last call before the membership changes, while no worker runs. Adds the compression errors
-  // that have not been sent yet to the values. It is not called for borrowed replicas, in which the
-  // program may be computing.
+  // The last call before the membership changes, while no worker runs. Adds to the values what
+  // lossy compression has left out of earlier messages and has not sent since. It is not called for
+  // borrowed replicas, in which the program may be computing.
   virtual void prepare_handover() {}
 
   // Lists the state that a checkpoint must hold in addition to the values. Called while all workers

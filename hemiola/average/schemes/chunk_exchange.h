@@ -52,7 +52,7 @@ class ChunkExchange {
   struct Partner {
     bool has_begun = false;
     float weight = 0;
-    // Both start at the chunk `mixed_`.
+    // The chunks that are not mixed yet. The first of each queue has the number `mixed_`.
     std::deque<Bytes> sent;
     std::deque<ReceivedChunk> received;
   };
@@ -66,7 +66,7 @@ class ChunkExchange {
   const WorkerId self_;
   const uint32_t round_;
   std::map<WorkerId, Partner> partners_;
-  uint32_t mixed_ = 0;  // the number of chunks that are complete
+  uint32_t mixed_ = 0;  // the number of chunks that have been mixed
 };
 
 }  // namespace hemiola

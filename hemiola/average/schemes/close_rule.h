@@ -30,7 +30,7 @@
 
 namespace hemiola {
 
-// A control message to another worker. It carries no values of the model.
+// A control message to the worker `to`. It carries no values of the model.
 struct Note {
   uint32_t to = 0;
   Kind kind{};         // `subtree_used` or `cycle`
@@ -71,8 +71,8 @@ class TreeRule {
     size_t at = 0;              // the index of `other` among the graph's neighbours
     bool up = false;            // whether `other` is this worker's parent
     uint32_t used_before = 0;   // the round after its last use; 0: never used
-    uint32_t whole_before = 0;  // the round after the last use of an edge below this child
-    bool whole = false;         // all edges below this child were used in this cycle
+    uint32_t whole_before = 0;  // if `other` is a child: the same for all edges of its subtree
+    bool whole = false;         // all edges of that subtree were used in this cycle
   };
 
   // Whether the edge has been used in this cycle.

@@ -1,9 +1,9 @@
 // The synchronisation method diloco(H), for slow links and machines of unequal speed. Workers take
 // about H steps on their own, and an outer optimiser then applies their mean progress to the model.
 //
-// Every node stores an identical copy of the *shared model*, which changes only once per *round*
-// (exchange between all workers). Each of a node's workers trains a further copy (its replica), and
-// in a round sends its *change*, which is its replica minus the shared model. The weighted mean of
+// Every node stores an identical copy of the *shared model*, which changes only once per *round*,
+// an exchange between all workers. Each of a node's workers trains a further copy, its replica. In
+// a round it sends its *change*, which is its replica minus the shared model. The weighted mean of
 // the changes is the direction of one step of Nesterov momentum on the shared model (Douillard et
 // al.: DiLoCo, 2023). The values travel in pieces called *chunks*, and the mean of each chunk is
 // computed by one node, its *owner*. Three additions adapt the method to real machines:
@@ -71,8 +71,8 @@ class Diloco final : public Strategy {
   // These two say that no round is in progress.
   bool exchanges_complete(WorkerId) const override { return !is_open_; }
   bool all_exchanges_complete() const override { return !is_open_; }
-  // False: node 0 collects the announcements that nodes are idle, instead of each node hearing them
-  // from every other.
+  // A node announces when all its workers are idle. Returning false lets node 0 collect these
+  // announcements, so that they need not go from each node to every other.
   bool needs_idle_from_each_node() const override { return false; }
   // What a blocked worker waits for, as part of a message to the user.
   std::string waits_for(WorkerId) const override { return "the chunks of the last round"; }
@@ -113,11 +113,13 @@ class Diloco final : public Strategy {
   // Whether the worker has taken H steps since its last contribution.
   bool is_due(const Member& m) const { return m.steps >= replica_group_.options().rule.every; }
 
-  // Does everything that is possible now for the workers that are not computing.
+  // For the workers that are not computing: applies the means that have arrived, opens a round if
+  // one is due, contributes to it, and lets the workers continue if they may.
   void advance(Instant now, Outbox& out);
   void announce_round(uint32_t round, Outbox& out) const;
   void open_round(Instant now, Outbox& out);
-  // A worker that misses the round has the weight 0. Its parts are empty, and its replica is not
+  // Compresses the worker's change and begins to send it. `weight` is its weight in the mean. A
+  // worker that misses the round has the weight 0. Its parts are empty, and its replica is not
   // touched.
   void contribute(Member& m, double weight, Outbox& out);
   void send_next_part(Member& m, NodeId owner, Outbox& out);
@@ -131,7 +133,8 @@ class Diloco final : public Strategy {
   Bytes encode(const ChunkHead& head, std::span<const float> values);
   // Adds `factor` times the values of a message to `sum`.
   void add_decoded(const Bytes& message, float factor, std::span<float> sum) const;
-  // The step of the shared model for a chunk. REQUIRES: the momentum includes the chunk's mean.
+  // The outer optimiser's update of a chunk of the shared model. REQUIRES: the momentum includes
+  // the chunk's mean.
   std::span<const float> outer_step(uint32_t chunk);
 
   const std::unique_ptr<const Codec> codec_;  // does the compression

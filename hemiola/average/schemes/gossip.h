@@ -48,8 +48,9 @@ class Gossip final : public Strategy {
   // `replica_group` holds the copies of the model that this node's workers train.
   explicit Gossip(ReplicaGroup& replica_group);
 
-  // Whether the worker's latest changes must be copied into its values for stepped(). That is so
-  // only for a step after which it proposes. It answers proposals with the values last copied.
+  // A worker may train in memory that is separate from the values that are exchanged. This says
+  // whether its latest changes must be copied into those values before stepped(), which is so only
+  // for a step after which it proposes. It answers proposals with the values last copied.
   bool needs_values(WorkerId worker) const override;
   // Called when the worker has finished a step.
   void stepped(WorkerId worker, Instant now, Outbox& out) override;

@@ -4,13 +4,13 @@
 // Nodes that have just joined need a model, and the progress of nodes that leave should not be
 // lost. All nodes, including those that leave, therefore run one all-reduce. New nodes take the
 // mean. So do all other nodes if the *scheme*, the method by which workers synchronise, makes all
-// replicas equal at each exchange, as local SGD does.
+// replicas equal at each exchange, as local SGD does. The same holds for the schemes `outer` and
+// `diloco`, which apply the replicas' mean change with a second, *outer* optimiser, as in DiLoCo.
+// The momentum of that optimiser is averaged as well.
 //
 // Under the other schemes, such as gossip, the replicas keep their differences. If a node leaves,
 // each remaining replica is shifted by the mean of all replicas minus the mean of the remaining
-// ones, so that the overall mean does not change. The schemes outer(H) and diloco apply the
-// replicas' mean change of H steps to the model with a second, *outer* optimiser, as DiLoCo does.
-// Its momentum is averaged as well.
+// ones, so that the overall mean does not change.
 //
 // This class is for replicas that Hemiola stores. Those that stay in the arrays of the user's
 // training program are averaged by mean_in_place.h instead.

@@ -6,11 +6,11 @@
 // and training continues from it. With one worker in a node, the all-reduce runs directly on that
 // worker's values, and needs no memory beyond the few chunks of that vector that are in flight.
 //
-// Two more vectors are averaged at the same time, each by an all-reduce of its own: the replicas'
-// *statistics*, which are untrained state such as the running variance of batch normalisation, and,
-// after a change of the set of nodes, the momentum of the outer optimiser, which a new node lacks.
-// The outer optimiser is the one with which a method such as DiLoCo applies the workers' mean
-// change.
+// Two more vectors are averaged at the same time, each by an all-reduce of its own. The first has
+// the replicas' *statistics*, which are untrained state such as the running variance of batch
+// normalisation. The second is the momentum of the *outer optimiser*, with which a method such as
+// DiLoCo applies the workers' mean change. It is averaged only after a change of the set of nodes,
+// because a new node lacks it.
 #pragma once
 
 #include <span>
@@ -44,7 +44,7 @@ class MeanInPlace {
   // all workers of the job are equal already. The messages to send are appended to `out`.
   bool begin(std::vector<Part> parts, bool are_equal, Outbox& out);
   bool on_message(uint32_t lane, const Envelope& message, Outbox& out);
-  // The set of nodes changes, so a mean that has begun will not be completed.
+  // Call this when the set of nodes changes. A mean that has begun will not be completed.
   void abandon();
 
  private:
@@ -54,8 +54,9 @@ class MeanInPlace {
   bool try_to_finish();
 
   ReplicaSet& replicas_;
-  bool momentum_is_due_;                               // the next mean must include the momentum
-  bool had_momentum_ = false;                          // when the mean of the momentum began
+  bool momentum_is_due_;  // the next mean must include the momentum
+  // Whether this node had a momentum of its own when the all-reduce of the momentum began.
+  bool had_momentum_ = false;
   Reduction of_values_, of_statistics_, of_momentum_;  // the three all-reduces
 
   std::vector<Part> parts_;  // empty between two means

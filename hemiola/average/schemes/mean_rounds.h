@@ -1,5 +1,5 @@
-// Three synchronous *schemes* (methods) by which workers average their models: allreduce, local(H),
-// which is local SGD, and outer(H), which is local SGD with a second, *outer* optimiser.
+// Three synchronous *schemes*, that is, methods by which workers average their models: allreduce,
+// local(H), which is local SGD, and outer(H), which is local SGD with a second, *outer* optimiser.
 //
 // After every H steps (1 for allreduce) all workers replace their replicas (their copies of the
 // model) by the exact mean of all replicas. One such exchange is called a *round*. A node first
@@ -33,9 +33,9 @@ class MeanRounds final : public Strategy {
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
   void became_idle(WorkerId worker, Instant now, Outbox& out) override;
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
-  // False while an all-reduce is running here, or another node has begun one (`wanted`). Messages
-  // of the last all-reduce may still be in flight when all workers are known to have run out of
-  // work.
+  // False while an all-reduce is running here, or another node has begun one (`wanted`). This must
+  // be checked because messages of the last all-reduce may still be in flight when all workers are
+  // idle.
   bool all_exchanges_complete() const override {
     return !reduction_.busy() && !reduction_.wanted();
   }
@@ -56,7 +56,8 @@ class MeanRounds final : public Strategy {
   // Sets part_ from the replicas of these workers.
   void gather(std::span<const WorkerId> parts);
   void end_round(Outbox& out);
-  // Applies the outer optimiser to the mean change.
+  // Adds the mean change to reference_, through the outer optimiser if there is one, and overwrites
+  // `change` with the resulting model.
   void apply_outer_optimizer(std::span<float> change);
 
   std::unique_ptr<const Codec> codec_;  // nullptr: none
@@ -65,7 +66,7 @@ class MeanRounds final : public Strategy {
   std::vector<WorkerId> due_;     // workers that wait for the round
   std::vector<float> sum_;        // of the local workers' replicas, or of their changes
   std::span<float> part_;         // this node's contribution to the current all-reduce
-  std::vector<float> reference_;  // the last mean, if changes are averaged
+  std::vector<float> reference_;  // the model after the last round, if changes are averaged
   std::span<float> momentum_;     // of the outer optimiser
 };
 

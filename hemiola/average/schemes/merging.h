@@ -6,11 +6,11 @@
 // exchange, and the others join as soon as their current steps end. Nobody therefore waits for a
 // slow node to fill its quota.
 //
-// Frequently used rows are merged more often (MergePlan::times). The busiest take part in every
-// round, and others only in every second round, every fourth, and so on. All rows take part in the
-// round that ends a *pass* over the data (an epoch). Every node derives the same lists of rows from
-// the MergePlan, in which the code of the model describes how to merge it, so messages contain no
-// keys (row numbers).
+// The model supplies a MergePlan, which says how many times each row should be merged in a *pass*
+// over the data, that is, in an epoch (MergePlan::times). The most frequently used rows take part
+// in every round, and others only in every second round, every fourth, and so on. All rows take
+// part in the round that ends a pass. Every node derives the same lists of rows from the MergePlan,
+// so messages contain no keys (row numbers).
 //
 // The rows of a round are cut into chunks, which are assigned to the nodes in turn. Each node sends
 // its changes of a chunk, as bfloat16, to the chunk's node and gets one combined change back, which
@@ -23,10 +23,10 @@
 // quarter, and the second pass has 0.4 times as many rounds.
 //
 // If all predictions are too high, each node lowers them through small changes to many rows, and
-// the sum of these changes would overshoot more in every round. If the first table (matrix of
-// parameters) has an intercept (a bias term; see MergePlan::mean_example), each round therefore
-// adjusts the intercept, so that the average prediction over the data changes only as much as it
-// did on the nodes on average.
+// the sum of these changes would overshoot more in every round. A linear model prevents this by
+// supplying the mean of its inputs (MergePlan::mean_example). Each round then adjusts the
+// *intercept*, the bias term in the model's first table (matrix of parameters), so that the average
+// prediction over the data changes only as much as it did on an average node.
 #pragma once
 
 #include <map>

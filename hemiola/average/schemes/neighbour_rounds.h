@@ -77,8 +77,8 @@ class NeighbourRounds final : public Strategy {
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
   void became_idle(WorkerId worker, Instant now, Outbox& out) override;
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
-  // Whether all workers have finished the rounds that this idle worker had been through when it
-  // became idle.
+  // For an idle worker: whether all workers have finished the rounds before the one that it was in
+  // when it became idle.
   bool exchanges_complete(WorkerId worker) const override;
   // Whether no worker of this node is in a round. An idle worker may have joined a round of the
   // next pass, which must end before it computes.
@@ -107,7 +107,7 @@ class NeighbourRounds final : public Strategy {
 
   // The messages received from a neighbour for one round.
   struct PeerRound {
-    bool done = false, skips = false;
+    bool done = false, skips = false;  // it takes part; it has sent `skip`
   };
   struct Neighbour {
     WorkerId id;
@@ -154,6 +154,8 @@ class NeighbourRounds final : public Strategy {
   bool exchange(Member& m, Outbox& out);
   void end_round(Member& m, Outbox& out);
   void next_round(Member& m);
+  // Sends a message without values of the model, such as `done` or `skip`. `extra` is a second
+  // round number, which only some messages of Member::rule need.
   void send_control(const Member& m, WorkerId to, Kind kind, uint32_t round, Outbox& out,
                     uint32_t extra = 0);
   // Sends the control messages that Member::rule and Member::ends have queued.

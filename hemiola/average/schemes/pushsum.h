@@ -1,5 +1,5 @@
 // The synchronisation scheme pushsum(N): workers average their models along a directed graph, where
-// no worker sends values back to the sender of a message. N bounds the delay of a message, in
+// the receiver of a message does not reply with its own model. N bounds the delay of a message, in
 // steps.
 //
 // One-way messages would skew the mean, so each worker also has a scalar weight w, its mass, which
@@ -72,7 +72,8 @@ class PushSum final : public Strategy {
   // Called when all workers' values have been replaced by their exact mean. Resets the masses to 1.
   void continue_from_mean() override;
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
-  void state(StateFields& fields) override;  // lists what a checkpoint must hold besides x
+  void state(StateFields& fields) override;  // lists x and the masses for a checkpoint
+  // Whether all of the worker's pushes have been sent and acknowledged.
   bool exchanges_complete(WorkerId worker) const override {
     return !member(worker).has_open_push();
   }
@@ -107,13 +108,14 @@ class PushSum final : public Strategy {
   };
   // The state of one worker of this node.
   struct Member {
-    std::vector<double> masses;  // by chunk
-    uint32_t steps = 0;
+    std::vector<double> masses;         // by chunk
+    uint32_t steps = 0;                 // see PushSum::steps()
     Position unsent;                    // the first chunk that it has not sent
     int64_t asked = -1;                 // the latest step of all messages received
     std::map<WorkerId, Position> next;  // by sender: the chunk that will arrive next
     std::vector<Pushed> open;           // chunks that are not yet acknowledged
-    std::optional<Pushed> due;          // a received push to acknowledge once its own are
+    // A received push that the worker will acknowledge when its own pushes have been acknowledged.
+    std::optional<Pushed> due;
 
     bool has_open_push() const { return unsent.step < steps || !open.empty(); }
   };
@@ -142,6 +144,7 @@ class PushSum final : public Strategy {
                          Outbox& out);
   void send_encoded_shares(WorkerId worker, std::span<const WorkerId> to, double mass, Outbox& out);
   void send(const Pushed& head, Bytes body, Outbox& out);
+  // Adds a received chunk to the receiver's x and mass. `tail` holds the bytes after the header.
   void add_share(const Pushed& head, const Bytes& tail);
   void push_as_asked(WorkerId worker, Outbox& out);  // an idle worker's pushes, up to Member::asked
   void on_push(const Pushed& head, const Bytes& tail, Outbox& out);
@@ -152,7 +155,7 @@ class PushSum final : public Strategy {
   ReplicaGroupLinks links_;      // the approximate copies c of the links that use compression
   std::vector<Graph> graphs_;    // for steps 0, 1, ..., then again from the first
   std::vector<Member> members_;  // of the local workers
-  std::vector<float> model_;     // of the chunk that is being encoded
+  std::vector<float> model_;     // x / w for the chunk that is being compressed
   StalenessHistogram lateness_;
   double expected_delay_ = 0;  // the mean number of shares received per step
 };

@@ -54,9 +54,10 @@ class Reduction {
   // are ignored. The caller must not touch `values` until the round is complete, when they hold the
   // mean. Returns true if it completes immediately.
   bool begin(std::span<float> values, double weight, Outbox& out);
-  // From now on each node passes begin() values that it has not multiplied by their weight, and the
-  // weighted mean of these is computed in double precision. That is slower, but nothing can
-  // overflow, and a value that is equal on all nodes stays as it is. REQUIRES: there is no codec.
+  // Normally the values given to begin() are already multiplied by their weight. After this call
+  // they are not, and their weighted mean is computed in double precision. That is slower, but
+  // nothing can overflow, and a value that is equal on all nodes stays as it is. REQUIRES: there is
+  // no codec.
   void combine_means_exactly() { combines_means_ = true; }
   bool busy() const { return busy_; }
 
@@ -118,7 +119,9 @@ class Reduction {
 
   const Place place_;
   const uint32_t lane_;
-  const uint32_t owners_;  // how many nodes own a block; they are the first ones
+  // How many nodes own a block. Normally all do. In a large job, only the first ones do if the
+  // blocks would otherwise be tiny, except in kLaneOfRounds.
+  const uint32_t owners_;
   const bool is_short_;
   const size_t ahead_;  // the window, in chunks
   const Codec* const codec_;

@@ -1,8 +1,9 @@
 // Implements the membership store (membership_store.h), the service that holds a job's
 // *membership*, in etcd or in a shared folder. The membership is the list of the job's current
 // nodes, its *members*. This store serves jobs that a system such as Slurm or Kubernetes has
-// started, where no process of Hemiola outlives the nodes. The two variants differ only in how they
-// provide a key with compare-and-swap and leases (shared_key.h).
+// started, where no process of Hemiola outlives the nodes. Both etcd and the folder serve as a
+// key-value store with compare-and-swap and leases (shared_key.h), and all other code is the same
+// for both.
 //
 // One key holds the membership as serialised by encode_membership(). A node *proposes* a new
 // membership by a compare-and-swap on the key's revision (version number). The key has a *lease*,
@@ -16,10 +17,11 @@
 // also delete it. In both cases the store reports that it holds no membership, and the node that
 // coordinates the job stores it again (ClusterStateMachine::restore_membership). That repair is a
 // compare-and-swap like any other proposal of a membership, so only one of several competing
-// repairs and proposals succeeds. A process that may have missed a change of the membership waits
-// longer than the others before it reports that the key is gone. This keeps a node that has been
-// removed in the meantime from restoring its outdated membership while the members are still
-// running.
+// repairs and proposals succeeds.
+//
+// A process that may have missed a change of the membership waits longer than the others before it
+// reports that the key is gone. This keeps a node that has been removed in the meantime from
+// restoring its outdated membership while the members are still running.
 #pragma once
 
 #include <cstdint>

@@ -19,8 +19,8 @@
 // If files are deleted, a reader likewise writes an empty value after the highest revision that it
 // has seen, so it never returns to an older value. Unlike etcd, however, a folder lets a writer
 // choose the revision. An attacker with write access could remove the files during one execution of
-// a job, and put them back during the next. The key's own folder is therefore created with
-// permissions only for the user who owns it.
+// a job, and put them back during the next, which would then read an old value. The key's own
+// folder is therefore created with permissions only for the user who owns it.
 #pragma once
 
 #include <memory>

@@ -13,9 +13,9 @@
 // was signed. A folder gives less protection against old values (folder_key.h).
 //
 // Whoever reads the key's name or a value can test guesses of the secret against it. Both are
-// therefore derived with PBKDF2, which makes a guess far more expensive than one that is tested
-// against an intercepted handshake, with which two nodes authenticate their connection
-// (net/handshake.h).
+// therefore derived from the secret with PBKDF2, which is deliberately slow. A guess then costs far
+// more than a guess against an intercepted handshake, the exchange in which two nodes authenticate
+// their connection (net/handshake.h).
 #pragma once
 
 #include <array>

@@ -21,9 +21,10 @@ class RotatedAccess final : public TableAccess {
   FetchCall* begin_pull(ReadTime time, ReadKind kind, std::span<const Key> keys,
                         RowTargets out) override;
   FetchCall* continue_pull() override { return nullptr; }
-  // prepare_push() waits until the partitions are on this node, and push() then adds `updates` to
-  // them. It ignores `step` (the learning rate) and `report` (work that is left for the event
-  // loop). reports_pushes() is false because there is never such work.
+  // A *push* updates rows. prepare_push() waits until the partitions are on this node, and push()
+  // then adds `updates` to them, ignoring `step` (the learning rate). Other kinds of table describe
+  // in `report` what the event loop still has to do for a push. Here nothing is left to do, so
+  // `report` is unused and reports_pushes() is false.
   void prepare_push(ReadTime time, std::span<const Key> keys) override;
   void push(std::span<const Key> keys, std::span<const float> updates, OptimizerStep step,
             TablePush* report) override;

@@ -7,11 +7,8 @@
 // applies its pushes (updates) to the node's own rows itself, so the workers of a node do all this
 // in parallel.
 //
-// A *pull* copies rows to the worker, and returns a FetchCall if it must wait for the event loop.
-// rows() instead returns pointers, which the worker holds until give_up_rows(). here() tells which
-// rows are usable without waiting, and keys_to_announce() selects those of the keys needed soon
-// that the event loop must know about. A ReadTime says how fresh the rows must be. A table
-// `is_local` if all its rows are permanently on this node. table_access.h has the details.
+// A ReadTime says how fresh the rows must be. A table is *local* (`is_local`) if all its rows are
+// permanently on this node. table_access.h describes the public methods in detail.
 #pragma once
 
 #include "hemiola/table/access/table_access.h"
@@ -26,16 +23,26 @@ class RowAccess final : public TableAccess {
   RowAccess(TableSet& tables, NodeTable& table, CallPoster& calls, TableStats& stats);
   ~RowAccess() override;
 
+  // A *pull* copies rows into `out`. These return nullptr when it is complete, and otherwise a
+  // request that the event loop must serve before continue_pull() is called. `kind` says whether
+  // the node may subscribe to later changes of the rows.
   FetchCall* begin_pull(ReadTime time, ReadKind kind, std::span<const Key> keys,
                         RowTargets out) override;
   FetchCall* continue_pull() override;
+  // A push waits only in prepare_push(). push() then takes the same keys, with the learning rate in
+  // `step`. If reports_pushes() is true, it leaves in `report` what the event loop has to do.
   void prepare_push(ReadTime time, std::span<const Key> keys) override;
   void push(std::span<const Key> keys, std::span<const float> updates, OptimizerStep step,
             TablePush* report) override;
   bool reports_pushes() const override { return !table_.is_local; }
+  // Returns pointers to the rows, which the worker holds until give_up_rows(). `access` says
+  // whether it only reads the rows or also changes them.
   void rows(ReadTime time, std::span<const Key> keys, Access access,
             std::span<float*> out) override;
+  // Sets out[i] to 1 if the row of keys[i] can be used without waiting, and otherwise to 0.
   void here(ReadTime time, std::span<const Key> keys, std::span<uint8_t> out) override;
+  // The worker will use `keys` soon. Returns those that the event loop must know about, for example
+  // to prefetch their rows.
   std::vector<Key> keys_to_announce(std::span<const Key> keys) override;
   void give_up_rows(RowUses& uses) override { std::swap(uses, uses_); }
   bool holds_rows() const override {

@@ -20,7 +20,7 @@ namespace hemiola::table {
 // how fresh the staleness bound requires the rows to be.
 struct ReadTime {
   Clock clock;
-  Clock needed;  // rows must contain all updates of earlier clocks
+  Clock needed;  // rows must contain all updates that were made at clocks below this one
 };
 
 class TableAccess {
@@ -42,8 +42,8 @@ class TableAccess {
   virtual void push(std::span<const Key> keys, std::span<const float> updates, OptimizerStep step,
                     TablePush* report) = 0;
   virtual bool reports_pushes() const = 0;
-  // Returns pointers to the rows, so that the worker can use them in place. `access` says whether
-  // it only reads them or also changes them.
+  // Fills `out` with pointers to the rows, so that the worker can use them in place. `access` says
+  // whether it only reads them or also changes them.
   virtual void rows(ReadTime time, std::span<const Key> keys, Access access,
                     std::span<float*> out) = 0;
   // Sets out[i] to 1 if the row of keys[i] can be used without waiting, and otherwise to 0.

@@ -28,10 +28,13 @@ namespace hemiola::table {
 // tell_owners().
 class CacheEvictor {
  public:
+  // `context` is the state that the components of this node's tables share, and `table` is this
+  // node's part of the table. `sender` sends the changes of copies to their owners.
   CacheEvictor(Context& context, NodeTable& table, RowCache& cache, UpdateSender& sender,
                const WantedRows& wanted);
 
-  // Keeps the temporary copy in this slot of the cache for the next `clocks` steps.
+  // Keeps the temporary copy in this slot of the cache while each worker takes `clocks` more steps,
+  // but at most 64.
   void keep_for(uint32_t slot, int64_t clocks);
   // Checks whether the rules above still keep the copy, and if not, drops it as soon as it is no
   // longer in use.

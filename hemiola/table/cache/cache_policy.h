@@ -1,12 +1,14 @@
-// Decides how nodes cache the rows of a table (a matrix of parameters, each of whose rows is owned
-// by one node), given the table's consistency model (options/staleness.h) and its placement, the
-// policy for which nodes hold which rows (options/placement.h). All combinations use the same
-// protocol, and differ only in the answers below.
+// Decides how nodes cache the rows of a table, which is a matrix of parameters whose rows are each
+// owned by one node. The decisions follow from the table's consistency model (options/staleness.h)
+// and from its *placement*, the policy for which nodes hold which rows (options/placement.h). All
+// combinations use the same protocol, and differ only in the answers below.
 //
-// A cached copy is *temporary* (the owner does not track it), a *subscription* (the owner keeps it
-// fresh), or a *lease* (the only subscription, whose holder may delay sending its changes to the
-// owner, so that the row has in effect moved). An *intent* is a worker's announcement that it will
-// use certain rows soon. A *clock* is one training step.
+// There are three kinds of cached copy. The owner does not track a *temporary* copy, whereas it
+// keeps a *subscription* fresh. A *lease* is a subscription that only one node has. That node may
+// delay sending its changes to the owner, so the row has in effect moved.
+//
+// An *intent* is a worker's announcement that it will use certain rows soon. A *clock* is one
+// training step.
 //
 // These placements occur below:
 //
@@ -14,8 +16,8 @@
 //   replicate   every node keeps copies of all rows, or of the `hot` most used ones
 //   intent      a row is leased to the only node that wants it; several such nodes get copies
 //
-// The others lease a row to the node that announced it last, and one of them also replicates the
-// most used rows.
+// The other placements lease a row to the node that announced it last, and one of them also
+// replicates the most used rows.
 #pragma once
 
 #include "hemiola/table/messages.h"

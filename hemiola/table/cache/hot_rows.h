@@ -43,7 +43,7 @@ class HotRows {
   static constexpr double kHotShare = 0.02;
   static constexpr double kColdShare = 0.005;
 
-  // Lowers all counters, and forgets those that reach zero.
+  // Sets each count to (count - subtrahend) / divisor, and forgets those that reach zero.
   void lower_counts(uint32_t subtrahend, uint32_t divisor);
 
   const bool by_threshold_;

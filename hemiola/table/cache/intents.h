@@ -1,13 +1,15 @@
 // Intents: the rows of parameters that the workers of a node have announced they will use, and
 // when.
 //
-// Fetching a row too late makes a worker wait, and fetching it too early takes it from other nodes
-// or makes its owner send updates for a cached copy that nobody reads yet. Workers may therefore
-// announce rows as early as they like, and this class decides when to act. Time is measured by the
-// worker's clock, the number of steps that it has completed. An intent is *active*, which means
-// that its rows are fetched and kept, from shortly before its first clock until its last. This head
-// start, the *lead*, is a number of steps that the worker will not exceed during two network round
-// trips, with 99.99 % confidence (Renz-Wieland et al., CIKM 2023).
+// Fetching a row too late makes a worker wait. Fetching it too early takes it away from other nodes
+// that still use it, or makes the node that stores it send updates for a cached copy that nobody
+// reads yet. Workers may therefore announce rows as early as they like, and the class Intents
+// decides when to act.
+//
+// Time is measured by the worker's clock, the number of steps that it has completed. An intent is
+// *active*, which means that its rows are fetched and kept, from shortly before its first clock
+// until its last. This head start, the *lead*, is a number of steps that the worker will not exceed
+// during two network round trips, with 99.99 % confidence (Renz-Wieland et al., CIKM 2023).
 #pragma once
 
 #include <map>

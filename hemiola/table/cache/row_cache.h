@@ -49,9 +49,9 @@ struct alignas(16) CacheEntry {
   std::atomic<uint32_t> pins{0};
   std::atomic<bool> used{false};  // since the last refresh, or the last check for eviction
   State state = State::free;
-  bool has_value = false;
+  bool has_value = false;        // a value has arrived from the owner, even if it is now invalid
   bool dirty = false;            // it may have unsent changes, and is listed for sending
-  bool announced = false;        // it was prefetched, so workers will prefetch it next time too
+  bool announced = false;        // it was prefetched, and will probably be prefetched again
   bool subscribing = false;      // a subscription or a lease has been requested
   uint8_t unused_refreshes = 0;  // how many refreshes in a row no worker has used
   float residual = 0;  // the largest rounding error that lossy compression has left unsent
@@ -68,6 +68,7 @@ class RowCache {
   // its owner's list of subscribers.
   static size_t bytes_per_row(uint32_t row_length, bool with_base);
 
+  // `row_length` is in floats and `capacity` in rows. `with_base` says whether copies have a base.
   RowCache(uint32_t row_length, bool with_base, size_t capacity, uint32_t nodes);
 
   size_t capacity() const { return capacity_; }

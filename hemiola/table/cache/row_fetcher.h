@@ -23,9 +23,10 @@ namespace hemiola::table {
 // The caller holds the cache's exclusive lock.
 class RowFetcher {
  public:
-  // `context` is shared by the node's table protocols. `sender` keeps this node's pushes, and
-  // `evictor` removes rows from the cache. `wanted` and `intents` say which rows this node's
-  // workers will need. A table may have several caches, and `cache_number` selects one.
+  // `context` has what all tables of this node share, such as the outgoing messages. `sender` keeps
+  // this node's pushes, and `evictor` removes rows from the cache. `wanted` and `intents` say which
+  // rows this node's workers will need. `cache_number` is 0, except in a table that must be bitwise
+  // reproducible, where each worker has a cache of its own.
   RowFetcher(Context& context, NodeTable& table, uint32_t cache_number, UpdateSender& sender,
              CacheEvictor& evictor, const WantedRows& wanted, Intents& intents);
 
@@ -57,15 +58,19 @@ class RowFetcher {
     std::vector<Key> keys;
     std::vector<uint32_t> slots;
   };
+  // A worker's request, and the slots of the rows that it still waits for.
   struct Waiting {
     FetchCall* call = nullptr;
     std::vector<uint32_t> slots;
   };
 
+  // Adds the row in `slot` to the draft for its owner.
   void request(uint32_t slot, CopyMode mode, Clock needed);
   void send_pull(NodeId owner, Clock needed);
   void send_pulls(Clock needed);
+  // Stores a row that has arrived, with this node's missing pushes applied to it again.
   void install(uint32_t slot, const RowsHead& head, const float* row);
+  // Copies the row into the slot, and keeps the local changes that have not been sent yet.
   void set_values(uint32_t slot, const float* row);
   void wake_workers(NodeId owner);
   void owe_credit(NodeId owner);
@@ -81,10 +86,10 @@ class RowFetcher {
 
   std::vector<Draft> drafts_;    // by owner
   std::vector<NodeId> drafted_;  // the owners that have a draft
-  uint32_t last_request_ = 0;
-  // If rows never move between nodes (the setting sync.placement = static), a pull is answered as a
-  // whole and without their keys. This holds the cache slots of each such pull, by the number of
-  // the request.
+  uint32_t last_request_ = 0;    // the number of the latest pull
+  // Under the setting sync.placement = static, where nodes merely cache the rows that they use, a
+  // pull is answered as a whole and without the rows' keys. This holds the cache slots of each such
+  // pull, by its number.
   std::unordered_map<uint32_t, std::vector<uint32_t>> pulls_;
   size_t rows_in_flight_ = 0;
   std::vector<std::vector<Waiting>> waiting_;  // by owner

@@ -2,12 +2,16 @@
 // updated rows. The rows belong to a *table*, a matrix of parameters that is spread over the nodes.
 // This node has *copies* of these rows in a cache, each in a numbered *slot*.
 //
-// Updates come in two ways. A worker can pass them explicitly with Client::push(). They are then
-// applied to the cached copy and sent at once, unless the table's options favour treating them as
-// changes in place. Or a worker changes a copy in place, and the difference between the copy's
-// value and its *base*, the value before these changes, is sent when the worker's step ends. If
-// this node holds the row's *lease*, the right to change it without telling the owner, the changes
-// wait until the lease ends or write_back() is called.
+// Updates come in two ways:
+//
+// - A worker changes a copy in place. The difference between the copy's value and its *base*, the
+//   value before these changes, is sent when the worker's step ends. If this node holds the row's
+//   *lease*, the right to change it without telling the owner, the changes wait until the lease
+//   ends or write_back() is called.
+// - A worker passes them explicitly with Client::push(). They are applied to the cached copy, if
+//   there is one, and normally sent at once. They count as changes in place if the copy is leased.
+//   So do updates that are simply added to a cached copy, if the table uses lossy compression or
+//   moves or replicates its rows.
 //
 // Every push is numbered and kept in a log. A row that arrives from its owner may lack this node's
 // latest pushes, so each copy lists the logged updates of its row, and the missing ones are applied

@@ -3,11 +3,11 @@
 //
 // A remote access costs far more than a local one, and the best remedy depends on how a model uses
 // its rows. All placements share one mechanism. A row has exactly one *owner*, the node with its
-// authoritative value. The *hottest* rows are those that are used most. A node announces which rows
-// it will use, which is called an *intent* (cache/intents.h), and then either gets cached copies
-// that the owner keeps up to date while the intent lasts, or the rows *move* to it. A move does not
-// change the owner. It is a lease: the node changes the row as if it were its own, until the owner
-// takes it back for another node.
+// authoritative value. A node announces which rows it will use, and that announcement is called an
+// *intent* (cache/intents.h). The node then either gets cached copies that the owner keeps up to
+// date while the intent lasts, or the rows *move* to it. A move does not change the owner: the node
+// may change the row as if it were its own, until the owner takes it back for another node. In this
+// list of the placements, the *hottest* rows are those that are used most:
 //
 //   static      rows stay with their owners; other nodes cache them while they use them
 //   relocate    a row moves to the node that announced it last (Lapse)

@@ -22,7 +22,8 @@ namespace hemiola {
 // Each row of a table is stored by one node, its *owner*, and other nodes may cache a *copy* of it.
 //
 // bound: a read at clock c sees every update of clocks <= c - bound - 1, of all workers.
-// push: owners send changes to all copies (ESSP); otherwise only to those that were prefetched.
+// push: owners send changes to all copies, as in ESSP and async; otherwise only to the copies that
+//       were prefetched.
 // strict: a worker sees others' updates only of clocks that all workers have finished, and owners
 //         add updates in a fixed order, so that training is reproducible bit for bit.
 struct StalenessRule {

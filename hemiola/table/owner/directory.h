@@ -1,8 +1,9 @@
-// Each row of parameters is stored by one node, its *owner*, and other nodes may cache it. In this
-// directory the owner records who has subscribed to a row (and so gets its changes), whose copy
-// lacks a change, and who holds the row's *lease*. A lease is the right to change the row without
-// telling the owner, until the owner *recalls* it by asking the holder to give it back. Only rows
-// with subscribers have an entry, so the caches of the other nodes bound its size.
+// Each row of a parameter matrix is stored by one node, its *owner*, and other nodes may cache it.
+// In this directory the owner records who has subscribed to a row (and so gets its changes), whose
+// copy lacks a change, and who holds the row's *lease*. A lease is the right to change the row
+// without telling the owner, until the owner *recalls* it by asking the holder to give it back.
+// Only rows with subscribers have an entry, so the size of the other nodes' caches bounds the size
+// of the directory.
 #pragma once
 
 #include <bit>

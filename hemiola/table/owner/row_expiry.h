@@ -4,10 +4,10 @@
 //
 // Workers count their steps from 0 again whenever the set of nodes changes, so an update cannot
 // record its time. It only sets the row's *growth column*, an extra float at its end
-// (store/row_format.h), to 0. From time to time the workers agree on the job's total number of
-// steps (runtime/expiry_schedule.h), and an *expiry check* replaces each 0 by that number, which
-// becomes the row's *date*. A date is therefore never earlier than the row's last update, and a
-// check that is repeated after a failure changes nothing.
+// (store/row_format.h), to 0. From time to time the workers agree on how many steps the job has
+// taken so far (runtime/expiry_schedule.h), and an *expiry check* replaces each 0 by that number,
+// which becomes the row's *date*. A date is therefore never earlier than the row's last update, and
+// a check that is repeated after a failure changes nothing.
 #pragma once
 
 #include <vector>
@@ -23,8 +23,8 @@ struct ExpiryCheck {
 };
 
 // Dates the rows that were updated since the last check, and lists the rows that have expired.
-// `step` is the job's total number of steps.
-// REQUIRES: `step` is above 0, and nobody uses the rows.
+// `step` is the number of steps that the job has taken so far.
+// REQUIRES: `step` is above 0, and nobody reads or updates the rows during the call.
 ExpiryCheck check_expiry(Partition& partition, const TableOptions& options, uint64_t step);
 
 }  // namespace hemiola::table

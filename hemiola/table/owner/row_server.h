@@ -46,7 +46,8 @@ class RowServer {
   void on_released(NodeId from, std::span<const Key> keys);
   void on_credit(NodeId from);
 
-  // A row has changed, by a push of `author` or by this node's workers.
+  // A row has changed, by a push of `author` or by this node's workers. If other nodes subscribe to
+  // it (kInDirectory), this notes that their copies need a refresh.
   void note_change(const OwnedRow& row, NodeId author) {
     if (!row.has(OwnedRow::kInDirectory)) return;
     directory_.mark_stale(directory_.find(table_.store->key_of(row)), author);
@@ -66,6 +67,7 @@ class RowServer {
   // Sends the rounds that are due.
   void poll();
 
+  // The number of rows whose subscribers or leases are being tracked.
   size_t directory_entries() const { return directory_.size(); }
 
  private:

@@ -1,8 +1,9 @@
-// After a change of the membership (the set of nodes), carries out one node's part of the
-// OwnershipPlan, which says which node will own each partition (group of rows) of a table of
-// parameters. The owner holds the authoritative values, and another node may keep a backup.
-// It sends partitions to their new owners, takes over those that it will own, and reloads those
-// that are lost, from a checkpoint or with their initial values.
+// A table of parameters is divided into *partitions* (groups of rows). The node that *owns* a
+// partition holds its authoritative values, and another node may keep a backup. After a change of
+// the membership (the set of nodes), an OwnershipPlan says which node will own each partition.
+// Handover carries out one node's part of that plan: it sends partitions to their new owners, takes
+// over those that it will own, and reloads those that are lost, from a checkpoint or with their
+// initial values.
 //
 // The membership may change again at any point of this handover. No copy of a partition is deleted
 // here, so the next handover finds at least the copies that this one has found. An *inventory* is a
@@ -34,9 +35,9 @@ class Handover {
   // Does some of the work, and returns true if none is left. `lost_rows` supplies the partitions of
   // which no node has a copy.
   bool proceed(LostRows& lost_rows);
-  // Handles a `handover` message, in which another node sends the rows of a partition. A *section*
-  // is one message within a batch of messages (frames.h).
-  // Returns false if it is malformed.
+  // Handles a `handover` message, in which another node sends the rows of a partition. Messages
+  // travel in batches, and each is called a *section* of its batch (frames.h). Returns false if the
+  // message is malformed.
   bool take(const ReceivedSection& section);
 
   // For each partition that this node owns: which other nodes will have an up-to-date or an

@@ -31,8 +31,8 @@ struct Roster {
 namespace table {
 
 // Returns the *home* of each partition from 0 to `partitions` - 1, which is the node that should
-// own it so that all nodes have a fair share. Of `place`, only the number of nodes is used. Here
-// and below a NodeId is a rank.
+// own it so that all nodes have a fair share. `place` describes this node's position in the job,
+// but only its number of nodes is used. Here and below a NodeId is a rank.
 std::vector<NodeId> homes_of(uint32_t partitions, const Place& place, const Roster& roster);
 
 inline NodeId backup_node_of(NodeId owner, const Place& place) {

@@ -31,9 +31,9 @@ class LostRows {
   // The chosen source, or nullptr if there is none. REQUIRES: prepare() has returned true.
   RowSource* source();
 
-  // Adds `rows`, the numbers of a table's rows that came from backups, from the checkpoint or from
-  // initial values, to two totals: the one that finish() warns about, and the one that the node
-  // reports when its workers start again (TableSet::unreported_recovery).
+  // `rows` says how many rows of the table came from backups, from the checkpoint and from initial
+  // values. This adds them to the total that finish() warns about, and to the one that the node
+  // reports when it is ready to train again (TableSet::unreported_recovery).
   void count(TableId table, const RowsRecovered& rows);
   // Closes the source, and warns of each table that has lost rows.
   void finish();

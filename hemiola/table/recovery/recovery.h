@@ -45,7 +45,7 @@ class Recovery {
 
  private:
   bool take_inventory(const ReceivedSection& section);
-  bool make_plans();
+  bool make_plans();  // one for each table; returns false if an inventory is malformed
 
   Context& context_;
   const std::span<const std::unique_ptr<TableService>> services_;

@@ -60,20 +60,20 @@ class Replicator {
     changed.push_back(row.slot);
   }
 
-  // Any rows of this partition may change or move to other slots, without a note_change(). The next
-  // sweep therefore sends it whole. Call it before rows move. REQUIRES: the caller holds the lock
-  // of table_.store, which has this node's rows.
+  // Announces that any row of this partition may change or move to another slot without a
+  // note_change(). The next sweep therefore sends the whole partition. Call it before rows move.
+  // REQUIRES: the caller holds the lock of table_.store, which has this node's rows.
   void note_rewrite(uint32_t partition);
 
   // Returns the number of a sweep that will cover all changes so far. With `hurry` it does not wait
   // for TableOptions::pace to pass.
   uint64_t request_sweep(bool hurry);
-  // safe_sweep() returns the last sweep that all followers had acknowledged while no stale copy
-  // existed. The pushes up to its `applied` are safe.
   struct Sweep {
     uint64_t number = 0;
     std::vector<uint64_t> applied;  // each node's last applied push when the sweep began
   };
+  // Returns the last sweep that all followers had acknowledged while no stale copy existed. The
+  // pushes up to its `applied` are safe.
   const Sweep& safe_sweep() const { return safe_; }
   bool is_repaired() const { return started_ && repairs_.empty() && repairs_in_flight_ == 0; }
 
@@ -131,6 +131,7 @@ class Replicator {
   std::optional<Sweep> sweep_;               // that is being sent
   size_t left_in_sweep_ = 0;                 // how many of changed_partitions_ it has yet to send
   Sweep begun_, arrived_, safe_;             // the last sweep that began, was acknowledged, is safe
+  // The last number that request_sweep() has returned, and the last that it returned with `hurry`.
   uint64_t requested_sweep_ = 0;
   uint64_t hurried_sweep_ = 0;
   Instant next_sweep_;  // the earliest start of a sweep without `hurry`

@@ -34,6 +34,8 @@ const float* send_partition(Context& context, const NodeTable& table, NodeId to,
 // For all methods, the caller must hold the mutex that guards the table's partitions.
 class RotatedBackups {
  public:
+  // `context` gives access to the time and to outgoing messages, and `table` is this node's part of
+  // the table.
   RotatedBackups(Context& context, NodeTable& table);
 
   // This node has changed a partition that it owns.
@@ -49,7 +51,7 @@ class RotatedBackups {
   uint64_t reserve_round() { return ++last_reserved_; }
   void begin_round(uint64_t number);
   bool is_complete(uint64_t round) const { return round <= last_complete_; }
-  // Grows with the size of the last round.
+  // How long to wait between rounds. It grows with the number of bytes that the last round covered.
   Duration time_between_rounds() const;
 
   // Handles a message (`section`) with a backup from another node, quiet or not, and announces it.
@@ -68,7 +70,7 @@ class RotatedBackups {
 
   RotatedPartition& partition(uint32_t number) const { return table_.rotated->all[number]; }
   bool needs_sending(uint32_t number) const;
-  bool is_quiet(uint32_t number) const;  // its backup would be confirmed only to this node
+  bool is_quiet(uint32_t number) const;  // its backup would be announced only to this node
 
   Context& context_;
   NodeTable& table_;

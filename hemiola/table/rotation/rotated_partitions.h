@@ -22,8 +22,8 @@ struct RotatedPartition {
   // this node owns the partition, this is the number of the latest snapshot. Otherwise it is the
   // number of the one in `retained`.
   uint64_t version = 0;
-  // The latest version that is known to be on two nodes that follow each other in the list of
-  // nodes, as an owner and the node with its backup do.
+  // The latest version that is known to be backed up. A node keeps its backups on the next one in
+  // the list of nodes, so this means that two consecutive nodes have the version.
   uint64_t safe_version = 0;
 
   // `working` has the values that workers change. If the partition moves away during a training
@@ -37,13 +37,14 @@ struct RotatedPartition {
   // consists of the table's initial values, which need no buffer.
   bool retains = false;
   PartitionBuffer retained;
-  // If the job keeps no backups: the id of the node to which this one has sent the partition, or 0.
+  // If the job keeps no backups: the unique id of the process to which this node has sent the
+  // partition. Otherwise 0.
   uint64_t given_to = 0;
 };
 
 struct RotatedPartitions {
-  // The thread that handles the node's messages holds it while it changes `all`, and other threads
-  // while they read it.
+  // Held by the thread that handles the node's messages while it changes `all`, and by other
+  // threads while they read `all`.
   mutable std::mutex mutex;
   std::vector<RotatedPartition> all;  // by the number of the partition
 };

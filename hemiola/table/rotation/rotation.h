@@ -1,13 +1,16 @@
 // The protocol of a *rotated* table, a matrix of parameters whose few large partitions (groups of
 // rows) move to the node that needs them.
 //
-// Under rotation (DSGD, NOMAD) the job's scheduler gives the training data that update a partition
-// to one node at a time, so the partition can travel to the updates and no update needs to travel.
-// The node that has a partition now is its *owner*. A node that needs a partition asks its *home*,
-// a fixed node, which forwards the request to the last owner that it knows. The owner answers at
-// once: with the partition itself, or with a copy for a worker that only reads. In a large job the
-// workers take turns without the scheduler: a worker sends a *reservation* for a partition, and is
-// *granted* it when no other worker uses it (reservations.h).
+// Under rotation (as in DSGD and NOMAD, two algorithms for matrix factorisation) the job's
+// scheduler gives the training data that update a partition to one node at a time, so the partition
+// can travel to the updates and no update needs to travel. The node that has a partition now is its
+// *owner*. A node that needs a partition asks the partition's *home*, a fixed node, which forwards
+// the request to the last owner that it knows. The owner answers at once: with the partition
+// itself, or with a copy for a worker that only reads. A partition has a *version* number, which
+// grows with every move.
+//
+// In a large job the workers take turns without the scheduler: a worker sends a *reservation* for a
+// partition, and is *granted* it when no other worker uses it (reservations.h).
 //
 // If a partition leaves while workers still write to it, they continue on a local copy. Their
 // further changes are the *residue*. The node fetches the partition again and adds the residue to
@@ -55,8 +58,9 @@ class Rotation final : public TableService {
   // Called when the set of nodes is about to change.
   void end_generation() override;
 
-  // take() handles a message of another node, and poll() sends whatever is due. advance() reports
-  // the progress of the slowest worker, which does not matter here.
+  // take() handles a *section*, the part of another node's message that concerns this table, and
+  // poll() sends whatever is due. advance() reports the progress of the slowest worker, which does
+  // not matter here.
   bool take(const ReceivedSection& section) override;
   void poll() override;
   void advance(Clock, bool) override {}
@@ -74,6 +78,7 @@ class Rotation final : public TableService {
   // residues up to that number have been added to their partitions.
   uint64_t flushed() const override { return last_residue_; }
   bool is_delivered(uint64_t flushed) const override;
+  // `hurry` says that a worker is waiting for the commit, and is ignored here.
   Commit begin_commit(bool hurry) override;
   bool is_committed(const Commit& commit) const override {
     return backups_.is_complete(commit.round);
@@ -88,10 +93,10 @@ class Rotation final : public TableService {
  private:
   // What this node has learnt about a partition since the set of nodes last changed.
   struct Whereabouts {
-    NodeId owner;  // the last one that is known here
-    uint64_t owner_version = 0;
-    bool requested = false;  // this node has asked to become its owner
-    uint32_t writers = 0;    // workers of this node that hold it for writing
+    NodeId owner;                // the last one that is known here
+    uint64_t owner_version = 0;  // the partition's version when it went to that owner
+    bool requested = false;      // this node has asked to become its owner
+    uint32_t writers = 0;        // workers of this node that hold it for writing
   };
   // A partition to which a worker holds pointers.
   struct Held {
@@ -108,10 +113,13 @@ class Rotation final : public TableService {
 
   RotatedPartition& partition(uint32_t number) const { return table_.rotated->all[number]; }
   std::map<uint32_t, Held>& held_by(WorkerId worker) { return held_[worker.value % held_.size()]; }
+  // Chooses a partition's owner from the nodes' inventories. `some_are_lost` says that at least one
+  // partition of the table has no surviving copy.
   void recover(uint32_t number, std::span<const RotatedRecord> by_node, bool some_are_lost,
                LostRows& lost_rows);
   void reload(uint32_t number, LostRows& lost_rows);  // from a checkpoint or initial values
 
+  // Asks for a read-only copy for the worker `reader`, or with kNoWorker for the partition itself.
   void request(uint32_t number, WorkerId reader);
   void forward(Section kind, const PartitionRequest& request);
   void on_request(const PartitionRequest& request);
@@ -122,6 +130,7 @@ class Rotation final : public TableService {
   bool on_partition(NodeId from, const PartitionHead& head, const float* values);
   void become_owner(uint32_t number, uint64_t version, const float* values);
   void on_copy(const PartitionHead& head, const float* values);
+  // Handles the notice that a partition has reached its new owner.
   void on_arrived(NodeId owner, const PartitionHead& head);
   void hand_to_worker(FetchCall& call, size_t index);
   // Requests the partition if this node has a residue to add to it.

@@ -23,8 +23,8 @@ class LocalSampler final : public Sampler {
   // `rows` tells the sampler which rows are here.
   LocalSampler(TableId table, const Distribution& distribution, uint64_t seed, SampledRows& rows);
 
-  // An Announcement is a worker's advance request for some draws. This sampler needs no
-  // preparation, so it ignores the range of steps for which they are meant.
+  // An Announcement is a worker's advance request for some draws, and the two Clocks are the range
+  // of training steps for which they are meant. This sampler needs no preparation.
   void prepare(Announcement&, Clock, Clock) override {}
   void draw(Announcement& announcement, std::span<Key> keys) override;
 

@@ -1,7 +1,7 @@
-// One node's copy of one partition of a table (a matrix of parameters that is spread over the
-// nodes). A partition is a group of rows that is owned and backed up as a unit (partitioning.h).
-// The node is either the *owner*, which has the authoritative values, or keeps a *backup* in case
-// the owner fails.
+// One node's copy of one partition of a table. A table is a matrix of parameters that is spread
+// over the nodes, and a *key* is the id of one of its rows. A partition is a group of rows that is
+// owned and backed up as a unit (partitioning.h). The node is either the *owner*, which has the
+// authoritative values, or keeps a *backup* in case the owner fails.
 //
 // Rows have numbered slots. In a dense table, whose keys are 0 to n - 1, the slot follows from the
 // key. In a sparse table, where every 64-bit number is a key, rows get their slots in the order of
@@ -41,8 +41,9 @@ struct OwnedRow {
   }
 };
 
-// For each node, identified by a number that is unique to its process (TableSet::identity()), the
-// number of its last push (batch of updates) that has been applied to a copy of a partition.
+// Nodes send their updates in numbered batches, called *pushes*. This maps the unique id of each
+// node's process (TableSet::identity()) to the number of its last push that has been applied to a
+// copy of a partition.
 using Watermarks = std::map<uint64_t, uint64_t>;
 
 // What the recovery from a node's failure needs to know about a copy of a partition
@@ -56,7 +57,7 @@ struct CopyState {
   uint64_t base_version = 0;
   std::vector<uint32_t> changed;
   bool is_primary = false;  // its last changes were made here, and did not come in a snapshot
-  std::shared_ptr<const Watermarks> watermarks;  // nullptr: it contains no push
+  std::shared_ptr<const Watermarks> watermarks;  // nullptr: no push has been applied to this copy
 };
 
 // What the partitions of a table share.
@@ -80,7 +81,7 @@ class Partition {
  public:
   // A dense partition gets memory for its rows only in materialise().
   Partition(PartitionShape& shape, uint32_t number);
-  // A dense partition whose rows lie in an array of the whole table.
+  // A dense partition whose rows lie in `table`, an array that holds the whole table.
   Partition(PartitionShape& shape, uint32_t number, float* table);
   ~Partition();
   Partition(const Partition&) = delete;
@@ -95,7 +96,7 @@ class Partition {
   // (OwnedRow::flags). Without `with_flags`, the rows get no flags.
   void become_owned(bool with_flags);
   void become_backup();
-  // Empties `state.changed`, and clears the flags of these rows.
+  // Empties `state.changed`, and clears the flag kChanged of these rows.
   void forget_changes();
 
   // REQUIRES for the following: a dense partition has its memory; see materialise().
@@ -112,7 +113,8 @@ class Partition {
   // Pointers to all rows, for reading them without a copy.
   PartitionView view() const;
 
-  // The following are for sparse partitions.
+  // The following are for sparse partitions. `hash` is hash_of(key), and kNoSlot means that there
+  // is no such row.
   static constexpr uint32_t kNoSlot = UINT32_MAX;
   [[gnu::always_inline]] void prefetch_index(uint64_t hash) const {
     __builtin_prefetch(index_.data() + home_of(hash));

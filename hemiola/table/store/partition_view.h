@@ -13,10 +13,11 @@
 namespace hemiola {
 
 // The view points to the rows and does not copy them. It stays valid until the job's set of nodes
-// changes, or until the table removes rows that have not been used for a long time. Its values are
-// constant while no worker trains.
+// changes, or until the table removes rows that have not been updated for a long time. Its values
+// are constant while no worker trains.
 struct PartitionView {
-  uint32_t number = 0;  // of the partition (store/partitioning.h, or rotation/rotation.h)
+  // The partition's number within its table (store/partitioning.h, or rotation/rotation.h).
+  uint32_t number = 0;
   uint32_t rows = 0;
   uint32_t row_length = 0;  // in floats
 

@@ -1,8 +1,10 @@
-// Looks up rows of a parameter table by their keys, among the rows that this node owns (holds the
-// authoritative value of). Each RowFinder serves one local worker or one other node. A push
-// (update) usually follows a pull (read) of the same keys, so find_or_create() reuses the result of
-// the pull's find(). Rows move in memory only when rows that have not been updated for a long time
-// are removed, so until then the result is still valid.
+// Looks up rows of a parameter table by their keys. It finds only the rows that this node *owns*,
+// which means that the node holds their authoritative values. Each RowFinder serves the requests of
+// one local worker or of one other node.
+//
+// An update usually follows a read of the same keys, so find_or_create() reuses the result of the
+// earlier find(). That result stays correct until the table removes rows that have not been updated
+// for a long time, because only such a removal moves rows in memory.
 #pragma once
 
 #include <utility>
@@ -14,10 +16,12 @@ namespace hemiola::table {
 
 // Both methods return one OwnedRow for each key, whose `values` points to the row's floats. find()
 // sets that pointer to null for rows that do not exist or that this node does not own.
-// find_or_create() also creates missing rows, like RowStore::create_missing(). A result is valid
-// until the next call. If `copies` is given, find() also copies the rows that it finds into the
-// array that `copies` describes. The table must then be sparse, which means that its keys are
-// arbitrary 64-bit numbers.
+// find_or_create() also creates the missing rows that this node owns, unless the table requires
+// more updates of a key before it stores a row (RowStore::create_missing()). A returned span is
+// valid until the next call.
+//
+// If `copies` is given, find() also copies the rows that it finds into the array that `copies`
+// describes. The table must then be sparse, which means that its keys are arbitrary 64-bit numbers.
 class RowFinder {
  public:
   explicit RowFinder(RowStore& store) : store_(&store) {}

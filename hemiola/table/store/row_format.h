@@ -1,6 +1,7 @@
 // The shape of one table's rows and updates, in memory and in messages, and what an update does to
-// a row. A table is a matrix of parameters. Each row is stored by one node, its *owner*, and other
-// nodes may cache copies of it. Workers change a row by sending (*pushing*) updates to its owner.
+// a row. A table is a matrix of parameters whose rows are addressed by keys. Each row is stored by
+// one node, its *owner*, and other nodes may cache copies of it. Workers change a row by sending
+// (*pushing*) updates to its owner.
 //
 // A table with GrowthLimits may *admit* (create) a row only after a number of pushes to its key,
 // dropping the earlier ones, and may remove rows that are no longer updated. The last float of each
@@ -31,7 +32,7 @@ enum class UpdateKind : uint32_t {
   // table without an optimizer uses this kind too, and adds the update to the parameters.
   gradient,
   // From the holder of a lease (the right to update a row locally), which has run the optimizer
-  // itself: a delta for the values, and the optimizer's new state, which replaces the old one.
+  // itself: a delta for the parameters, and the optimizer's new state, which replaces the old one.
   write_back,
 };
 
@@ -65,8 +66,8 @@ class RowFormat {
 
   // A RowForm is the encoding of a row in messages. This one is uncompressed.
   const RowForm& float_form() const { return floats_; }
-  // The encoding of a row that is sent to another node's cache. The holder of a lease will replace
-  // the optimizer's state, so it gets the row uncompressed.
+  // The encoding of a row that is sent to another node's cache. If that node gets a lease
+  // (`leased`), it will replace the optimizer's state, so it gets the row uncompressed.
   const RowForm& form_of_copy(bool leased) const { return leased && !adds() ? floats_ : read_; }
   const RowForm& form_of(UpdateKind kind) const {
     if (kind == UpdateKind::gradient) return gradient_;

@@ -48,13 +48,14 @@ class RowStore {
   // The whole table, if make_array() was called.
   std::optional<Parameters::Direct> array() const;
 
-  // Hold this while you read a Partition, and lock() while you add rows to one or replace it.
+  // Hold lock_shared() while you read a Partition, and lock() while you add rows to one or replace
+  // it.
   [[nodiscard]] std::shared_lock<std::shared_mutex> lock_shared() const {
     return std::shared_lock(mutex_);
   }
   [[nodiscard]] std::unique_lock<std::shared_mutex> lock() { return std::unique_lock(mutex_); }
 
-  // The memory for counting pushes to missing rows. REQUIRES: a lock.
+  // The memory for counting pushes to missing rows. REQUIRES: lock() or lock_shared().
   size_t bytes_of_push_counts() const;
 
   // nullptr if this node has no copy of the partition.

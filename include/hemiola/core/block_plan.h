@@ -26,10 +26,10 @@ namespace hemiola {
 // have the same pair, or no block has a group.
 //
 // Under the synchronisation method "rotate", parameters move to the node that needs them. Those of
-// the column groups move all the time, so use the dimension with more parameters for the row
-// groups. Parameters move in *partitions*, fixed sets of rows of a parameter matrix
-// (RowPartitions). If each group updates one partition, give the group the number of that
-// partition.
+// the column groups move all the time, whereas those of the row groups mostly stay on one node, so
+// use the dimension with more parameters for the row groups. Parameters move in *partitions*, fixed
+// sets of rows of a parameter matrix (RowPartitions). If each group updates one partition, give the
+// group the number of that partition.
 struct BlockSpec {
   static constexpr uint32_t kNoGroup = UINT32_MAX;
 
@@ -59,12 +59,12 @@ struct BlockPlan {
   // others. It has no effect with `in_order`.
   bool stays = false;
 
-  // For row groups that are partitions: the rank of the node that holds each one. If it is empty,
-  // the partitions are assigned to the nodes round-robin.
+  // If each row group updates one partition: the rank of the node that holds each partition. If it
+  // is empty, the partitions are assigned to the nodes round-robin.
   std::vector<uint32_t> homes;
   // To balance the load, the scheduler may move such a partition to another node. This is the cost
-  // of a move, expressed in examples. The scheduler weighs it against the examples that the row
-  // group has to be trained on, so partitions with few examples stay where they are.
+  // of a move, expressed in examples. The scheduler weighs it against the number of examples in the
+  // row group, so partitions with few examples stay where they are.
   uint32_t min_examples_to_move = 0;
 
   uint64_t examples() const {

@@ -82,7 +82,7 @@ class LocalParameters : public Parameters {
   Samples prepare_sample(uint32_t sampler, uint32_t n, uint32_t first, uint32_t last) override;
   void sample(Samples samples, std::span<Key> keys) override;
   Latches& latches(TableId table) override { return tables_.latches(table); }
-  // Ends a training step that has processed so many examples.
+  // Ends a training step that has processed this many examples.
   void step(size_t examples) override;
 
   // Totals of the calls so far, for tests and benchmarks.

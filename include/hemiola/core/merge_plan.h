@@ -27,8 +27,9 @@ struct MergePlan {
     // which is estimated from AdaGrad's sums of squared gradients. In every table, the optimiser's
     // state in a row must consist of these sums.
     adagrad,
-    // The sum of the changes, which is shortened for each row if its Euclidean norm exceeds a fixed
-    // limit. This suits embeddings with a norm of 2 to 4 that are trained by plain SGD.
+    // The sum of the changes, with its Euclidean norm clipped for each row. The limit is 1.2, or
+    // the largest norm of one node's change if that is more. This suits embeddings with a norm of 2
+    // to 4 that are trained by plain SGD.
     short_sum,
   };
   Rule rule = Rule::mean;

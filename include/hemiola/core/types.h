@@ -7,8 +7,8 @@
 //   Key key{7};              // construction is explicit
 //   rows[key.value] = ...;   // and so is getting the number back
 //
-// Times do not use std::chrono's clocks, because the same code runs in the simulator's virtual
-// time.
+// Times do not use std::chrono's clocks, because the same code also runs in a simulator of the
+// cluster, whose time is virtual.
 #pragma once
 
 #include <compare>

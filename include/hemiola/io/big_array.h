@@ -41,6 +41,7 @@ class BigBytes {
   // Maps a saved array read-only. The file must not change while it is mapped. If the array grows,
   // it is first copied into memory.
   static BigBytes mapped(const std::string& path, uint64_t size);
+  // True after mapped() or save(), but not while the array is still being written to its file.
   bool is_mapped() const { return mapped_ && file_ < 0; }
   // Sets the checksums, one for each page of the file (page_sums.h), against which verify() and
   // check() verify a mapped file.

@@ -88,6 +88,7 @@ struct ProductPanel {
     for (size_t r = 0; r < R; ++r) put<V>(sums[r], c + (i + r) * ld);
   }
 
+  // Writes one row of a tile, multiplied by `scale`, to the result at `to`.
   template <size_t V>
   HEMIOLA_INLINE void put(const Floats<kWidth>* sums, float* to) const {
     if (n >= V * kWidth) {
@@ -143,7 +144,7 @@ struct Packed {
   }
 
   // Packs the transpose of the n x depth matrix `rows` as rows first .. first + depth - 1 of a
-  // packed matrix with k rows.
+  // packed matrix with k rows. fetch<0>() prefetches the rows that are needed next.
   static void pack_columns(const RowPlaces& rows, size_t n, size_t depth, size_t first, size_t k,
                            float* packed) {
     for (size_t j = 0; j < n; j += kPanel) {
@@ -199,6 +200,8 @@ struct Packed {
     }
   }
 
+  // Computes all m rows for a panel of `width` columns, with tiles that are at most U registers
+  // wide.
   template <size_t U, class Left>
   static HEMIOLA_INLINE void multiply_panel(const ProductPanel<Left>& panel, size_t width,
                                             size_t m) {

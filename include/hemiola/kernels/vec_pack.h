@@ -1,9 +1,9 @@
 // Building blocks for writing a SIMD kernel once and compiling it for several instruction sets.
 //
-// A kernel is a template on the register width W, written with the compiler's vector extensions.
-// It is a struct (a *part*) whose method run<W>(i) handles the W floats from index i on; CopyPart
-// is the simplest example. sweep() applies it to an array, using narrower registers for the
-// remainder.
+// The body of a kernel's loop is a struct, called a *part*, that is written with the compiler's
+// vector extensions. Its method run<W>(i) handles the W floats from index i on, where W is the
+// width of a register. sweep() applies a part to an array, using narrower registers for the
+// remainder. CopyPart is the simplest example.
 //
 // Include this header only in files that are compiled with HEMIOLA_SIMD defined as baseline, avx2
 // or avx512, where baseline means the vector instructions that every supported processor has.
@@ -75,7 +75,7 @@ HEMIOLA_INLINE void sweep(size_t n, size_t i, Part& part) {
   }
 }
 
-// A kernel for sweep() that copies an array.
+// A part for sweep() that copies an array.
 struct CopyPart {
   float* to;
   const float* from;

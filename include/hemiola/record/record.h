@@ -57,7 +57,7 @@ inline constexpr std::array<std::string_view, 7> kActivityNames = {
 struct WorkerUsage {
   std::array<double, kActivityNames.size()> seconds{};  // by Activity
   double examples = 0;
-  double steps = 0;  // a micro-batch (a worker's part of a batch) counts as one step
+  double steps = 0;  // a micro-batch (a part of a batch) counts as one step
   // The time spent `waiting`, by the node that was waited for. An Interval keeps only the
   // largest parts; the complete sums are in ProcessRecord::peers.
   std::map<uint32_t, double> waited_for;
@@ -206,6 +206,7 @@ struct TableFacts {
 
 // What is known about the run as a whole.
 struct RunFacts {
+  // A run is `stopped` if it has shut down early because it was asked to.
   enum class State : uint8_t { running, finished, stopped, failed };
 
   std::string id;      // random; a resumed run keeps it

@@ -35,14 +35,18 @@ std::string part_file(uint32_t node);
 // run's random id (see run_folder.h). Throws Error for a link to any other place.
 std::string checkpoints_of_run(const std::string& run);
 
-// Lists the checkpoints, oldest first. Damaged ones are included, and symbolic links are not.
+// Lists the checkpoints in `folder`, oldest first. Damaged ones are included, and symbolic links
+// are not.
 std::vector<CheckpointPlace> checkpoints_in(const std::string& folder);
 // Returns a number that is higher than that of every existing checkpoint, damaged or not.
 uint32_t next_sequence(const std::string& folder);
 
+// In read_manifest(), verify() and read_file(), `folder` is the folder of one checkpoint.
+//
 // Throws an Error that names the file if the manifest is missing or invalid.
 Manifest read_manifest(const std::string& folder);
-// Throws Error, which names the file, if it is missing or lacks the size and checksum in `file`.
+// Throws Error, naming `path`, if the file is missing or differs in size or checksum from `file`,
+// its entry in the manifest.
 void verify_file(const std::string& path, const StoredFile& file);
 // Verifies every file that the manifest lists, which reads all of them.
 void verify(const std::string& folder, const Manifest& manifest);
@@ -53,8 +57,8 @@ struct GoodCheckpoint {
   std::string path;
   Manifest manifest;
 };
-// Returns the newest checkpoint that passes verification, and calls `refused` with the reason for
-// each newer one.
+// Returns the newest of the checkpoints in `folder` that passes verification, and calls `refused`
+// with the reason for each newer one.
 std::optional<GoodCheckpoint> newest_good(
     const std::string& folder, const std::function<void(const std::string& why)>& refused);
 

@@ -59,7 +59,7 @@ struct StoredTable {
   uint32_t rows = 0;           // 0 for a sparse table (any 64-bit id is a key)
   uint32_t columns = 0;        // floats of a row that belong to the model
   uint32_t state_columns = 0;  // floats of a row that belong to the optimiser
-  std::vector<RowKind> kinds;  // what the rows stand for (row_names.h)
+  std::vector<RowKind> kinds;  // what ranges of rows stand for, such as users and then items
   StoredFile names;            // has an empty name if the rows are only numbered
   std::vector<Shard> shards;
   // The optimizer that the state belongs to, such as "adagrad". It is empty for a table without an
@@ -115,7 +115,7 @@ struct Manifest {
 
   // The remaining fields describe the run, and are set only in checkpoints.
   uint32_t sequence = 0;  // the checkpoint's number, from 1; 0 for a model
-  std::string scheme;     // how the workers synchronised, such as "ssp(3)"
+  std::string scheme;     // how the workers synchronised, such as "ssp(3)": SSP, staleness 3
   uint64_t seed = 0;
   uint32_t clock = 0;  // the slowest worker's count of steps
   uint32_t nodes = 1;
@@ -139,7 +139,7 @@ struct Manifest {
   bool has_other_data(uint64_t digest, uint64_t example_count) const {
     return version >= 3 ? data != digest : examples != example_count;
   }
-  // The number of blocks (parts of the training data) that were already *done* in the unfinished
+  // The number of blocks (parts of the training data) that were already done in the unfinished
   // epoch when the checkpoint was taken.
   size_t blocks_done_in_epoch() const;
   uint32_t epoch() const { return static_cast<uint32_t>(epochs.size()); }

@@ -46,8 +46,8 @@ class ModelReader {
 
   const std::string& folder() const { return folder_; }  // the model's folder
   const Manifest& manifest() const { return manifest_; }
-  // The directory of the whole run, which may contain other files, such as summary.json with the
-  // run's results.
+  // The directory that was passed to the constructor. If that is the directory of a whole run, it
+  // may contain other files, such as summary.json with the run's results.
   const std::string& run_folder() const { return run_folder_; }
 
   // Throws Error, listing the existing tables, if there is no table with this name.

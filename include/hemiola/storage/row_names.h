@@ -38,8 +38,10 @@ struct JobTable {
   // In an exact table (TableShape::exact), every update counts once even if work is repeated after
   // a failure. Each row then ends with `stamp_columns` floats, the *stamps*, that record which
   // updates of each worker it contains. Their number depends on the number of workers, and may be
-  // 0. A table that creates rows only for recurring keys, or that removes unused rows, needs one
-  // float at the end of each row for that purpose. Its `stamp_columns` is therefore 1.
+  // zero.
+  //
+  // A table that limits its growth, by creating rows only for recurring keys or by removing unused
+  // rows, ends each row with one float of bookkeeping. That float also counts as a stamp.
   bool exact = false;
   uint32_t stamp_columns = 0;
 };

@@ -31,8 +31,8 @@ class ArenaBytes {
   void* data() const { return data_; }
   size_t size() const { return bytes_; }
 
-  // Declares that these bytes are no longer needed. Whole pages among them return to the kernel and
-  // read as zeros afterwards.
+  // Declares that these bytes are no longer needed. If the arena has at least 1 MiB, whole pages
+  // among them return to the kernel and read as zeros afterwards. All other bytes stay as they are.
   void release(size_t from, size_t bytes) const;
 
  private:

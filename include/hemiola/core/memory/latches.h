@@ -1,10 +1,10 @@
-// Short-lived spin locks (latches) for the rows of a table (a matrix of model parameters) that
-// several threads update.
+// Latches are short-lived spin locks. They protect the rows of a table (a matrix of model
+// parameters) that several threads update.
 //
 // A lock in every row would cost memory and cache misses. A table instead has 256 latches, and the
 // address of a row selects one of them (lock striping). If latches are not needed, because there is
 // one writer or the table allows unsynchronised updates (as in Hogwild), a guard costs one
-// predictable branch.
+// predictable branch. In this example, `params` is a worker's interface to all tables:
 //
 //   LatchGuard guard(params.latches(table), row);
 //   row[0] += change;

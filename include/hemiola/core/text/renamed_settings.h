@@ -17,8 +17,9 @@ namespace hemiola {
 // key is returned unchanged.
 std::string current_key(std::string_view key);
 
-// Returns the current spelling of an old value, such as "rotate" for the value "lend" of the key
-// "sync.scheme". Any other value is returned unchanged.
+// Returns the current spelling of an old value, and any other value unchanged. For example, the key
+// "sync.scheme" selects how workers synchronise the model, and its value "lend" (groups of
+// parameters move from node to node) is now spelled "rotate".
 std::string current_value(std::string_view key, std::string_view value);
 
 // Some old values stand for two current settings: model.kind = "softmax" is model.kind = "linear"
@@ -33,8 +34,9 @@ std::string advice_for_removed(std::string_view key);
 std::map<std::string, std::string> current_settings(const std::map<std::string, std::string>& old);
 
 // Translates the old spellings in the text by which a checkpoint describes how its workers
-// synchronised. The text is a value of "sync.scheme", which related settings may follow. For
-// example, "ssp(3) placement=lend" becomes "ssp(3) placement=rotate".
+// synchronised. The text is a value of "sync.scheme", which may be followed by placements, the
+// policies for which nodes hold which parameters. For example, "ssp(3) placement=lend" becomes
+// "ssp(3) placement=rotate".
 std::string current_scheme(std::string_view description);
 
 }  // namespace hemiola

@@ -71,7 +71,8 @@ class Setting {
   Path names() const { return path_; }  // whether the value names files
 
   // The current value as it would be written after key=, such as "3", "true", "auto" or "ssp(3)".
-  // The last is a value with its own notation, here a method's name with an argument.
+  // The last, which selects SSP with a staleness of 3, is an example of a value that has its own
+  // notation.
   std::string text() const;
   // Describes the valid values: "a whole number from 1 to 4096".
   std::string wanted() const;
