@@ -394,7 +394,7 @@ uint64_t read_cached(const CacheOptions& options, const CacheSource& from, const
 std::function<void(uint64_t)> memory_limit(const CacheOptions& options, VisitFields fields,
                                            uint64_t examples) {
   if (options.memory == 0) return {};
-  const auto rest = [fields = std::move(fields)] {
+  const auto release_pages = [fields = std::move(fields)] {
     PageReleaser all;
     fields(all);
     return all.bytes;
