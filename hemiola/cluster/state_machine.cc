@@ -236,6 +236,7 @@ void ClusterStateMachine::check_silent_peers(Instant now, Outbox& out) {
         return end_with({.reason = verdict.reason + ", and the job has not begun", .early = true},
                         out);
       }
+      if (phase_ == Phase::joining && peer == leader()) redial_leader_if_gone(now, out);
     } else if (options_.survives_failures) {
       on_member_lost(peer, MemberLinks::Cause::silent, verdict.reason, now, out);
     } else {

@@ -190,6 +190,7 @@ class ClusterStateMachine : public StateMachine {
 
   // Joining, and changes of the membership: state_machine_membership.cc.
   void join_through(NodeId leader, const std::string& address, Instant now, Outbox& out);
+  void redial_leader_if_gone(Instant now, Outbox& out);  // if it has long been silent
   void send_join(Outbox& out);
   void log_wait_to_join(Instant now, Outbox& out);
   void on_prepared(const Prepared& prepared, Instant now, Outbox& out);

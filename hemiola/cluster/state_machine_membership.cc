@@ -30,6 +30,16 @@ void ClusterStateMachine::join_through(NodeId leader, const std::string& address
   }
 }
 
+// A machine that loses power does not close its connections. If the leader was the last member, no
+// successor will admit this node, so only a new attempt to connect can end the wait.
+void ClusterStateMachine::redial_leader_if_gone(Instant now, Outbox& out) {
+  if (now - detector_.last_heard(leader()).value_or(now) < options_.join_timeout) return;
+  connections_.on_disconnected(leader());
+  detector_.forget(leader());
+  out.hangups.push_back(leader());
+  connections_.dial(leader(), joining_.leader_address, now, out);
+}
+
 void ClusterStateMachine::send_join(Outbox& out) {
   joining_.requested = true;
   Join join;

@@ -135,6 +135,22 @@ TEST_F(InTheMembership, Who_cannot_connect_to_another_tells_the_leader_so_and_wa
   for (const Notice& notice : out_.notices) EXPECT_FALSE(std::holds_alternative<JobOver>(notice));
 }
 
+TEST_F(InTheMembership, A_joining_node_dials_a_long_silent_leader_again_and_then_gives_up) {
+  be(3);
+  on(PeerUp{NodeId{0}});
+  out_.dials.clear();
+  wait(seconds(59), {});
+  EXPECT_TRUE(out_.dials.empty());
+  wait(seconds(2), {});
+  EXPECT_EQ(out_.hangups, std::vector{NodeId{0}});
+  EXPECT_EQ(out_.dials.size(), 1u);
+  EXPECT_EQ(end_of(out_), nullptr);
+  wait(seconds(62), {});
+  on(TimerFired{StateMachineId::cluster, 3});  // the end of the wait for the leader's verdict
+  ASSERT_NE(end_of(out_), nullptr);
+  EXPECT_FALSE(end_of(out_)->ok);
+}
+
 TEST_F(InTheMembership, A_leader_continues_without_those_to_whom_there_never_was_a_connection) {
   be(0);
   on(PeerUp{NodeId{1}});

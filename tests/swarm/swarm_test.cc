@@ -158,6 +158,12 @@ TEST(Swarm, A_new_node_does_not_remove_the_only_node_that_has_the_model) {
   EXPECT_FALSE(outcome.lost);
 }
 
+// The last member stops while a node is joining, and that node's connection is never closed.
+TEST(Swarm, A_joining_node_does_not_wait_forever_for_a_leader_that_has_gone) {
+  Yard yard;
+  EXPECT_EQ(yard.run(random_trial(4268)).wrong, "");
+}
+
 TEST(SlowSwarm, A_large_job_is_done_right_whatever_happens_to_its_nodes) {
   Yard yard;
   const auto nodes = flag("--nodes=");
