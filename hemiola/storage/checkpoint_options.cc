@@ -44,7 +44,7 @@ void declare(Settings& s, CheckpointOptions& o) {
   s.add("checkpoint.every", o.every, parse_every, "how often: none, N epochs, N s, N min, N h");
   s.add("checkpoint.keep", o.keep, "checkpoints that are kept").from(1, 1e6);
   s.add("checkpoint.dir", o.folder,
-        "folder, which all nodes must see; else checkpoints/ in the run's folder");
+        "folder for the checkpoints; by default checkpoints/ in the run's folder");
   s.add("checkpoint.memory_mb", o.buffers, "memory of a node for writing while training goes on")
       .from(2, 1e6)
       .unit("MB");
