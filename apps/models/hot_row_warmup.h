@@ -27,12 +27,12 @@ class HotRowWarmup {
  public:
   // Has no hot rows, so at() always returns 1.
   HotRowWarmup() = default;
-  // uses[k] is how often row k occurs in an epoch. `steps` is the number of steps in an epoch,
-  // summed over all `workers`.
+  // uses[k] is how often row k occurs in an epoch. `steps` is the number of training steps
+  // (batches) in an epoch, summed over all `workers`.
   HotRowWarmup(std::span<const float> uses, uint64_t steps, uint32_t workers);
 
-  // The factor on the learning rate of a row in step number `step` of the run. Steps are counted
-  // from 1, over all workers.
+  // The factor on the learning rate of a row in training step number `step` of the run. Steps are
+  // counted from 1, over all workers.
   float at(Key key, uint64_t step) const {
     const auto hot = half_rate_steps_.find(key.value);
     if (hot == half_rate_steps_.end()) return 1;
@@ -40,7 +40,7 @@ class HotRowWarmup {
   }
 
  private:
-  // For each hot row, the step in which it reaches half of the learning rate.
+  // For each hot row, the training step in which it reaches half of the learning rate.
   std::unordered_map<uint64_t, float> half_rate_steps_;
 };
 

@@ -145,7 +145,7 @@ class Model {
 
   // Scores the examples of a file, which has the format of the training data but may lack labels.
   // `this` and `data` hold the saved model's settings. Throws Error if the file cannot be read, or
-  // if the model has nothing to score, which is the default.
+  // if this kind of model cannot score examples, which is the default.
   virtual ScoredFile score(const DataOptions& data, const ModelReader& model,
                            const ScoreRequest& wanted) const;
 };

@@ -34,7 +34,7 @@ struct RateSchedule {
   float at(uint32_t epoch, double done) const;
 
   // Whether there is a warm-up. The parts into which the data are divided must then be assigned to
-  // workers in their order, not shuffled, so that the rate rises steadily.
+  // workers from first to last, not shuffled, so that the rate rises steadily.
   bool rises() const { return warmup > 0; }
 };
 

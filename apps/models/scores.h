@@ -78,8 +78,9 @@ class ScoreLines {
   bool json_;
 };
 
-// Appends the lines for examples begin .. end - 1, and adds to `measured` their terms of the sums
-// from which the quality is computed, such as squared errors. Must not throw.
+// Appends the lines for examples begin .. end - 1. The quality is computed from sums over all
+// examples, such as that of the squared errors. This function adds the terms of its examples to
+// these sums in `measured`. Must not throw.
 using ScorePart =
     std::function<void(size_t begin, size_t end, std::string& lines, std::span<double> measured)>;
 

@@ -55,8 +55,9 @@ StepScaling step_scaling_for_rows(const Parallelism& parallelism, uint32_t batch
                                   uint64_t examples);
 
 // For the scheme `merge`. Converts the number of uses of each row in an epoch into the number of
-// times that nodes merge it: sqrt(uses / once), where `once` is the number of uses at which a row
-// is merged once. For a given amount of traffic, this square-root rule keeps the rows freshest.
+// times that nodes merge it in that epoch: sqrt(uses / once), where `once` is the number of uses at
+// which a row is merged once. For a given amount of traffic, this square-root rule keeps the rows
+// freshest.
 std::vector<float> merges_for(std::vector<float> uses, float once);
 
 // The sentence that apply_step_scaling() returns. `set` is the batch size before scaling.

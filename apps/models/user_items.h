@@ -121,7 +121,8 @@ class UserItems : public Predictor {
   std::vector<uint32_t> items_left_out(const ItemFilter& filter) const;
   // Whether the user and the item with this name are taken to be the same person.
   bool is_same(const std::string& name);
-  bool users_are_items() const;  // guesses whether users and items share their numeric ids
+  // Guesses whether a numeric name, such as "7", means the same person as a user and as an item.
+  bool users_are_items() const;
   // The length of a row without its bias.
   size_t factors() const { return rows_.columns - (stars_ && stars_->biases); }
   float score_of(uint32_t user, uint32_t item) const;
@@ -136,7 +137,7 @@ class UserItems : public Predictor {
   // Users and items from these ids on occur only in the data of an earlier run.
   uint32_t kept_users_, kept_items_;
   std::vector<uint32_t> unknown_items_;  // items about which nothing was learnt
-  // These two are computed on first use. The first estimates which items a user would choose.
+  // These two are computed on first use. item_choice_ estimates which items a user would choose.
   std::optional<ItemChoice> item_choice_;
   std::optional<bool> users_are_items_;
 };

@@ -30,8 +30,9 @@ double error_of(const Metric& metric);
 bool is_unsolved(const EpochRecord& epoch);
 
 // Decides from the results of all epochs so far, in order. An improvement counts as real if it
-// lowers error_of() by more than 0.1 %. Training should stop after 3 epochs (up to 30 if the epochs
-// are short) and at least two evaluations without a real improvement.
+// lowers error_of() by more than 0.1 %. Training should stop when there has been no real
+// improvement for at least 3 epochs and at least two evaluations. With few examples per epoch, the
+// 3 becomes the number of epochs that fit into 30,000 examples, at most 30.
 EarlyStopping early_stopping_of(std::span<const EpochRecord> epochs);
 
 }  // namespace hemiola

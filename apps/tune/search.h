@@ -20,7 +20,7 @@ namespace hemiola {
 using Point = std::vector<double>;
 
 // Worse than any real value. To end the search early, the function being minimised returns this
-// from then on.
+// value from all further calls.
 inline constexpr double kNoValue = std::numeric_limits<double>::infinity();
 
 // Whether `value` is lower than `than` by at least 0.05 %. A smaller difference counts as noise.

@@ -98,7 +98,7 @@ inline void take_steps(Run& run, size_t steps, const std::function<void()>& trai
 }
 
 // Each worker trains a replica, which is its own copy of a dense model, and the engine averages the
-// replicas. `steps` counts those of all workers in one epoch, or in a run without epochs.
+// replicas. `steps` counts the steps of all workers in one epoch, or in a run without epochs.
 inline std::function<void(Run&)> replica_program(size_t steps, int epochs = 0) {
   return [=](Run& run) {
     std::vector<float> weights(kParameters);

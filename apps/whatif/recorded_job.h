@@ -4,7 +4,7 @@
 //
 // Usually such predictions simulate a stand-in program that needs no data (replay.h). That fails
 // for two schemes whose messages depend on the data: "rotate", which moves groups of parameter rows
-// to the node that needs them, and "merge", a local SGD that combines frequently used rows more
+// to the node that needs them, and "merge", a local SGD that synchronises frequently used rows more
 // often. But if the job has trained one of Hemiola's built-in models, its record has all its
 // settings, including the paths of its data. So the simulator trains the real model on the real
 // data, with the recorded computing time per example, until the throughput is known. It does not

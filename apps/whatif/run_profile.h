@@ -78,14 +78,15 @@ struct RunProfile {
   // The job ends if a node fails (cluster.on_loss = "end"), so rows have no backups on other nodes.
   bool ends_on_failure = false;
   bool had_fixed_nodes = true;  // no node has failed, left or joined
-  // Every node was present in nearly all of the steady part, so any that failed was soon replaced.
+  // Every node was in the job for nearly all of the steady part, so any that failed was soon
+  // replaced.
   bool had_all_nodes = true;
 
   uint32_t workers = 1;        // in each node
   uint32_t micro_batches = 0;  // in a batch; 0 if the program has no loop over micro-batches
   double examples_per_step = 0;
-  // A block is a part of the data that the leader assigns to a worker. This is 0 if the program
-  // does not use blocks.
+  // A block is a part of the data that the coordinating node assigns to a worker. This is 0 if the
+  // program does not use blocks.
   double steps_per_block = 0;
   uint32_t epochs = 0;  // that the run has completed
   // The mean number of steps that all workers together made in an epoch; 0 if none was completed.
@@ -97,7 +98,7 @@ struct RunProfile {
   TableTraffic tables;
 
   std::vector<NodeSpeed> nodes;  // at least one
-  std::optional<Link> link;      // unknown for a single node; without a limit on one machine
+  std::optional<Link> link;      // unknown for a single node; no bandwidth limit on one machine
   Throughput measured;
   // The processor time of all processes for each byte that they have sent or received, which is an
   // upper bound on the cost of a byte.

@@ -38,8 +38,8 @@ struct Question {
   // The nominal rate of each node's link, a part of which goes to the headers of TCP and Ethernet.
   std::optional<double> bytes_per_second = {};
   std::optional<double> latency = {};  // one way, in seconds
-  // Maps a node's number to how many times as long it takes for a step as the recorded node of
-  // median speed (RunProfile::typical_node()).
+  // Maps a node's number to its slowdown: its time for a step, divided by that of the recorded node
+  // of median speed (RunProfile::typical_node()).
   std::map<uint32_t, double> slow_nodes = {};
   // Settings of the configuration's section [sync], as "key=value". Each value of sync.scheme adds
   // a scheme to those that are compared, and the other settings apply to these added schemes. If
@@ -57,7 +57,8 @@ struct Answer {
   RunProfile profile;  // the times and sizes that were taken from the record
   Machines machines;   // the nodes and links for which the predictions are made
   Costs costs;         // what communication costs in the replays
-  // The prediction for the run as it was, if it can be replayed. The costs are fitted to it.
+  // The prediction for the run as it was, if it can be replayed. `costs` is chosen so that this
+  // comes close to the measured throughput.
   std::optional<Throughput> replayed;
   std::vector<Prediction> ranking;  // the fastest first; not empty
 

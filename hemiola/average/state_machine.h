@@ -78,7 +78,8 @@ class AverageStateMachine : public StateMachine {
   // Tells other nodes which of this node's workers are idle, and ends the pass once all are.
   void announce_idle(Outbox& out);
   void end_pass(Outbox& out);
-  // Reports that the workers may start, or first begins the mean that follows a membership change.
+  // Reports that the workers may start. After a membership change it instead begins to compute the
+  // mean, and end_of_mean_at_start() makes that report.
   void get_ready(Outbox& out);
   void end_of_mean_at_start(Outbox& out);
   // Begins the exact mean once all workers of this node have asked for it.

@@ -10,7 +10,7 @@
 //  - If a block should go to the same node in every pass (BlockPlan::stays), block b belongs to
 //    node b mod N of the N nodes. A node that has finished its own blocks takes the last ones of
 //    another node.
-//  - Otherwise the worker gets the next block in the order of the pass.
+//  - Otherwise the worker gets the next block in the pass's assignment_order().
 //
 // With fixed assignment (fixed_share), block b belongs to worker b mod P of the P workers, which
 // makes runs reproducible. Only the order of a worker's blocks depends on the seed.
@@ -97,7 +97,7 @@ class BlockScheduler {
   std::shared_ptr<const BlockPlan> plan_;
   uint64_t plan_hash_;
   uint32_t workers_per_node_, nodes_;
-  size_t active_workers_ = 0;  // only this many workers get blocks
+  size_t active_workers_ = 0;  // only this many workers get blocks; all of them if there is no grid
   ProgressLog progress_log_;
   std::optional<Grid> grid_;
   std::vector<WorkerState> workers_;  // by worker

@@ -32,8 +32,8 @@ struct ClusterCall : Call {
 // Asks how far the job has come.
 struct Begin : ClusterCall {
   Begin() : ClusterCall(ClusterOp::begin) {}
-  // Out: a copy of this node's record of finished work. Only that of the leader, the node that
-  // coordinates the job, is sure to have all finished blocks.
+  // Out: a copy of this node's record of finished work. On nodes other than the leader, which
+  // coordinates the job, it may lack some finished blocks.
   ProgressLog log;
   Duration elapsed;  // out, on the leader: how long the job has run
 };

@@ -54,7 +54,7 @@ class Coordinator {
   // All members before this node have failed, so it takes their place. exclude() must follow.
   void take_over(const Membership& membership, Duration elapsed, Instant now);
   // When links between nodes fail, a *roll call* asks all members which of their links work
-  // (roll_call.h). This is called if it has not found a set of nodes that may continue. No
+  // (roll_call.h). Call this if the roll call has not found a set of nodes that may continue. No
   // membership is proposed until exclude() is called, because a minority must not gain a quorum by
   // admitting new nodes or by removing old ones after a timeout.
   void hold_membership() { planner_.set_held(true); }
@@ -108,14 +108,14 @@ class Coordinator {
 
   bool is_shutting_down() const { return !shutdown_reason_.empty(); }
   bool is_ending() const { return phase_ == Phase::ending || phase_ == Phase::over; }
-  // The first of the members that the next membership leaves out.
+  // The lowest id among the members that are to be removed in the next membership.
   std::optional<NodeId> first_removed() const;
   // True if the node is not a member, or is left out of the next membership.
   bool has_removed(NodeId node) const;
   // True if the node has asked to join, and is not a member yet.
   bool wants_to_join(NodeId node) const { return planner_.joining().contains(node); }
-  // Returns what the leader adds to its heartbeats: what workers are waiting for, and how long the
-  // job has run.
+  // Returns what the leader adds to its heartbeats: descriptions of the nodes or workers that
+  // others are waiting for, whether the job is shutting down, and how long it has run.
   Heartbeat waits(Instant now) const;
   Duration elapsed(Instant now) const { return work_.elapsed(now); }
 
@@ -124,8 +124,8 @@ class Coordinator {
   // A `retryable` end is a failure of machines or links, so a restarted job may succeed.
   enum class Result : uint8_t { succeeded, failed, retryable };
 
-  // A node has failed while others have yet to arrive. The job waits briefly, so that it can tell
-  // them why it ends.
+  // A node has failed while others have not yet asked to join. The job waits briefly, so that it
+  // can tell them why it ends.
   struct EarlyFailure {
     NodeId from;
     std::string reason;

@@ -17,8 +17,8 @@
 //
 // To balance the load, a node that runs out of blocks takes rows from one that has many left, and
 // before the next pass the rows are redistributed in proportion to the measured speeds. A node that
-// is too slow for even one row gets no work for 1, 2, 4 and then 8 passes, and is tried again in
-// between.
+// is so slow that this leaves it without a row gets no work for 1, 2, 4 and then 8 passes, and is
+// tried again in between.
 //
 // In a job with many nodes, one central scheduler cannot keep up with all moves of columns between
 // nodes. The workers then agree among themselves on who uses which column
@@ -120,8 +120,9 @@ class Grid {
   };
   using Cell = BySide<uint32_t>;  // the numbers of a block's groups
 
-  // Of the free groups in `near` that have a block left with `group`, returns the one with the most
-  // examples left. Here and below, `near` holds the groups among which the worker may choose.
+  // Of the free groups in `near` whose intersection with `group` is a block that is left, returns
+  // the one with the most examples left. Here and below, `near` holds the groups among which the
+  // worker may choose.
   std::optional<uint32_t> fullest(const Left& left, uint32_t group, const NumberSet& near) const;
   // Redistributes the rows among the nodes in proportion to their measured speeds.
   void rebalance_rows();
@@ -143,9 +144,9 @@ class Grid {
   std::optional<Cell> choose_free(const Left& left, NodeId node, const NumberSet& near,
                                   std::optional<uint32_t> last) const;
   // The rows that a node may take from other nodes: from those in `away`, and from those that have
-  // much left and have done fewer than `slower_than` examples. `own` is the number of examples that
-  // the taking node has done. The faster it is than the other node, the fewer examples a row must
-  // have left to be worth taking.
+  // much left and whose speed (see taken_by_node_) is below `slower_than`. `own` is the speed of
+  // the taking node. The faster it is than the other node, the fewer examples a row must have left
+  // to be worth taking.
   NumberSet rows_to_take(const Left& left, const NumberSet& away, double own,
                          double slower_than) const;
   // Looks for a block although one or both of its groups are in use.

@@ -30,7 +30,7 @@ class Invariants {
   // The node has adopted a membership (the list of the job's nodes).
   std::string viewed(NodeId node, const Membership& membership);
   // The node's workers have started, after it has connected to `links` peers. With `on_demand`, a
-  // node opens its other connections only when it needs them, so one suffices.
+  // node opens its other connections only when it needs them, so `links` only has to be at least 1.
   std::string started(NodeId node, size_t links, bool on_demand);
   // The node has learnt that the job is over.
   std::string ended(NodeId node, const JobOver& over);

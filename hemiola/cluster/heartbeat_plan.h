@@ -53,7 +53,7 @@ class HeartbeatPlan {
     alert_until_.reset();
     beats_in_doubt_ = 0;
   }
-  // On the leader, once for each regular heartbeat.
+  // On the leader, once in each heartbeat period.
   void note_doubt(bool any_link_in_doubt) {
     beats_in_doubt_ = any_link_in_doubt ? beats_in_doubt_ + 1 : 0;
   }

@@ -26,7 +26,7 @@ class History {
     double paused = 0;    // seconds from each new membership to the start of work under it
     double longest_pause = 0;
     // Blocks (parts of the training data) that were unfinished when a membership ended, and were
-    // assigned again. Those of a failed leader, the node that assigns them, are not known.
+    // assigned again. If the leader has failed, only the blocks of the surviving nodes are counted.
     uint64_t blocks_again = 0;
     // How many rows of failed nodes were restored from backups, from a checkpoint, and so on.
     RowsRecovered rows;

@@ -40,8 +40,9 @@ class LinkMonitor {
   // opened only when they are needed.
   void change_membership(const Membership& next, const std::set<NodeId>& connected,
                          bool is_large_job, Instant now);
-  // Records the list of bad links in a member's heartbeat, which was sent under the membership with
-  // the number `generation`. Returns true if a review is needed.
+  // Records the list of bad links (failed, missing heartbeats, or not connected yet) in a member's
+  // heartbeat. The heartbeat was sent under the membership with the number `generation`. Returns
+  // true if a review is needed.
   bool take_report(NodeId from, Generation generation, const Heartbeat& heartbeat);
 
   struct Review {

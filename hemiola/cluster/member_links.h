@@ -67,7 +67,7 @@ class MemberLinks {
   // of the model, and which holds the row's backup (a second copy).
   void begin_work(const Membership& membership) { recent_rings_ = {membership.members}; }
   // The lists of members of all memberships since training last began. Each list is treated as a
-  // ring, in which a node's rows may have their backups on a neighbour; see
+  // ring, in which a node's rows may have their backups on the next node; see
   // Connectivity::recent_rings in survivors.h.
   const std::vector<std::vector<Member>>& recent_rings() const { return recent_rings_; }
 

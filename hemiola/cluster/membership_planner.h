@@ -64,12 +64,12 @@ class MembershipPlanner {
   size_t members_without(NodeId node) const;
   // Notes that a *roll call* has chosen the node for removal, which makes it *excluded*. In a roll
   // call (roll_call.h), one node asks all members which of their network links have failed, and
-  // chooses those that can continue together. A later result of the roll call may retract the
+  // chooses the members that can continue together. A later result of the roll call may retract the
   // exclusion.
   void mark_excluded(NodeId node);
   bool is_excluded(NodeId node) const { return excluded_.contains(node); }
-  // Cancels the removal of every excluded node that is not a key of `nodes`, which maps the nodes
-  // that are now to be removed to the reasons.
+  // Cancels the removal of every excluded node that is not a key of `nodes`. That map has the nodes
+  // that are now to be removed, each with the reason.
   void retract_exclusions_except(const std::map<NodeId, std::string>& nodes);
   // Messages of the node may have been lost under this membership. Its later messages must be
   // ignored, and a new membership follows even if it has the same members.
@@ -86,7 +86,8 @@ class MembershipPlanner {
     size_t staying = 0;     // the number of members that remain
     Instant first_request;  // when the oldest open request to leave was made
   };
-  // The nodes whose turn it is to leave, if there are any. They leave only after approve().
+  // The nodes that have asked to leave and need not wait any longer, if there are any. Requests are
+  // collected for a short time, so that nodes leave together. They leave only after approve().
   std::optional<Departure> next_departure(Instant now, Outbox& out);
   void approve(const Departure& departure) {
     approved_to_leave_.insert(departure.leaving.begin(), departure.leaving.end());

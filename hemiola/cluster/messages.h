@@ -35,9 +35,10 @@ namespace hemiola {
 struct DataFingerprint {
   uint64_t digest = 0;
   uint64_t examples = 0;
-  // How many of the node's state machines must be ready before work starts
-  // (ClusterOptions::state_machines). It is set if the node has chosen how to synchronise the model
-  // only after loading its data, and shows whether two nodes have chosen differently.
+  // A node runs each of its protocols, such as that of the parameter server, as a state machine.
+  // This many of them must be ready before work starts (ClusterOptions::state_machines). The field
+  // is set if the node has chosen how to synchronise the model only after loading its data, and
+  // shows whether two nodes have chosen differently.
   uint64_t state_machines = 0;
 };
 
@@ -110,8 +111,8 @@ using LinkReport = std::vector<LinkState>;
 struct Heartbeat {
   uint64_t number = 0;  // counts the sender's heartbeats
   Duration elapsed;     // from the leader: how long the job has run
-  // From the leader, as text for the user: what the workers are waiting for if they have asked for
-  // a block, are in a Reduce call, or have finished.
+  // From the leader, as text for the user: what a worker is waiting for. The three texts are for a
+  // worker that has asked for a block, one that is in a Reduce call, and one that has finished.
   std::string blocks_wait_for;
   std::string reduce_waits_for;
   std::string finish_waits_for;
@@ -123,7 +124,8 @@ struct Heartbeat {
   bool roll_call = false;  // asks the receiver for a heartbeat at once (roll_call.h)
   uint64_t answers = 0;    // the number of the heartbeat that asked for this one; 0: none did
   // From the leader of a large job: all links must carry heartbeats, because some link is overdue
-  // or has failed, or the job is between memberships. Otherwise only some do (heartbeat_plan.h).
+  // or has failed, or the job is starting or is changing its membership. Otherwise only some do
+  // (heartbeat_plan.h).
   bool alert = false;
   bool opens_all_links = false;  // from the leader: open the links that are not open yet
   // The round of Reduce calls in which all workers of the sender are waiting, if there is one.
@@ -188,7 +190,7 @@ struct BlocksDone {
 // node → leader: the node has been asked to leave, or to end the whole job.
 struct AskLeave {
   bool whole_job = false;
-  bool may_wait = false;  // the node can stay for as long as the job needs it
+  bool may_wait = false;  // the node stays while the job would have too few nodes without it
 
   Bytes encode() const;
   static std::optional<AskLeave> decode(const Bytes& body);

@@ -67,8 +67,9 @@ struct ClusterOptions {
   Duration heartbeat = milliseconds(250);
   // A job is *on alert* while every node sends heartbeats to every other. With up to this many
   // nodes it always is. In a larger job, most links are opened on demand (peer_connections.h), and
-  // the job is on alert only while something is wrong. At other times each node exchanges
-  // heartbeats with the leader, and probes a few other nodes in turn (heartbeat_plan.h).
+  // the job is on alert only while something is wrong, such as a failed link or an overdue answer.
+  // At other times each node exchanges heartbeats with the leader, and probes a few other nodes in
+  // turn (heartbeat_plan.h).
   uint32_t most_nodes_always_alert = 8;
   Duration silence_warn = seconds(3);     // log a peer's silence after this,
   Duration silence_repeat = seconds(10);  // and log it again after this
@@ -77,7 +78,7 @@ struct ClusterOptions {
   // peer is removed by then at the latest.
   Duration silence_limit = seconds(30);
   // For how long a healthy node may be busy with a single event, such as a loop over all parameters
-  // of a large model. A silence counts only beyond this time.
+  // of a large model. This time is subtracted from a silence before the limits above apply.
   Duration busy_allowance{};
 
   // The job survives the failure of nodes, and new nodes may join.
@@ -96,14 +97,16 @@ struct ClusterOptions {
   // How many of this node's other state machines, such as that of the parameter server, must report
   // that they are ready before work starts.
   uint32_t state_machines = 0;
-  // The node first loads its training data, and signals with a Prepared event that it has done so.
+  // The node is still loading its training data when it starts, and signals with a Prepared event
+  // that it has finished.
   bool loads_data_first = false;
 
   // Identifies this execution of the job. It is used if this node creates the first membership.
   std::string run;
 
-  Duration end_wait = seconds(1);   // how long nodes wait for each other when the job ends
-  Duration log_wait = seconds(10);  // longer waits are logged, with what is being waited for
+  Duration end_wait = seconds(1);  // how long nodes wait for each other when the job ends
+  // A worker or node that waits for others longer than this logs what it is waiting for.
+  Duration log_wait = seconds(10);
 
   ClusterSabotage sabotage = ClusterSabotage::none;
 };

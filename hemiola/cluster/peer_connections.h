@@ -38,8 +38,8 @@ class PeerConnections {
   // True from dial() until the connection works, including the pauses between attempts.
   bool is_dialling(NodeId peer) const { return dials_.contains(peer); }
   bool is_dialling(NodeId peer, const std::string& address) const;
-  // True if an attempt is under way, in which case a PeerLost event, by which the network layer
-  // reports a broken or failed connection, means that this attempt has failed.
+  // True if an attempt is under way. The network layer reports a broken or failed connection with a
+  // PeerLost event. During an attempt, such an event means that the attempt has failed.
   bool awaits_result(NodeId peer) const;
   // True while an unopened link is being opened. Its peer is dialled with `has_listened`; see
   // dial().

@@ -104,7 +104,8 @@ class ProgressLog {
   // Closes `pass` as the leader did, unless it is not the current one.
   void close(uint32_t pass, const PassTotals& totals);
   // Makes the current pass begin again, for example because the data are now divided into different
-  // blocks. The time spent on the forgotten blocks (History::resumed_at) no longer counts.
+  // blocks. It also clears History::resumed_at, so that elapsed() no longer includes the time spent
+  // on the forgotten blocks.
   void forget_done_blocks();
   // Returns to pass 0, without totals, restart points, blocks or elapsed time. The history stays.
   void start_over();

@@ -2,19 +2,19 @@
 // links have failed. A *link* is the connection between two of these nodes, which are called
 // *members*.
 //
-// A node that misses its peers cannot tell whether they have failed or it is cut off itself. So the
-// most senior node that can be reached (the earliest in the membership, usually the leader) first
-// holds a roll call: its heartbeats ask for an immediate answer, and each answer shows that the
-// link works in both directions and carries the peer's LinkReport, which lists its links that do
-// not work. When every member has answered or counts as failed, choose_survivors() picks the next
-// membership. After a crash this takes one round trip.
+// A node that no longer hears from its peers cannot tell whether they have failed or it is cut off
+// itself. So the most senior node that can be reached (the earliest in the membership, usually the
+// leader) first holds a roll call: its heartbeats ask for an immediate answer, and each answer
+// shows that the link works in both directions and carries the peer's LinkReport, which lists its
+// links that do not work. When every member has answered or counts as failed, choose_survivors()
+// picks the next membership. After a crash this takes one round trip.
 //
 // These rules keep outdated or incomplete reports from evicting healthy nodes:
 //  - Whenever the set of its own failed links changes, the *caller* (the node that holds the roll
 //    call) discards earlier answers.
-//  - The caller decides at once only if nobody, itself included, hears the nodes to be removed.
-//    Large jobs open links on demand, so some members may still be opening their link to such a
-//    node. In that case at least one member besides the caller must have lost contact with it.
+//  - The caller decides at once only if nobody, itself included, hears the nodes to be removed. If
+//    some members cannot tell yet, because they are still opening their link to such a node (large
+//    jobs open links on demand), a member besides the caller must also have lost contact with it.
 //    If these conditions do not hold, the caller waits until no link has failed or recovered for
 //    the time ClusterOptions::link_patience.
 //  - Each node's share of the model is backed up on the next node in the membership, so removing
@@ -26,10 +26,12 @@
 //  - Before it removes both a node and the holder of its backups, it gives them longer to return.
 //    It waits equally long if a link whose state it does not know may later force it to remove
 //    such a pair.
-//  - One side of a network partition may continue only with a quorum: half of the members that may
-//    be running. Members that closed or refused their connections count as not running, but a
-//    firewall can cause the same symptoms. A side that has a quorum only because it leaves out such
-//    members therefore waits longer, so that the true majority can propose its membership first.
+//  - One side of a network partition may continue only with a quorum: at least half of the members
+//    that may be running. Members that closed or refused their connections count as not running,
+//    but a firewall can cause the same symptoms. A side that has a quorum only because it leaves
+//    out such members therefore waits longer, so that the true majority can be the first to propose
+//    its membership to the membership store, an external service that accepts only the first of
+//    several competing proposals.
 //  - A caller that has just joined and does not have the model yet waits longer too, so that a node
 //    that has the model can propose first. Otherwise it might remove the model's only holder.
 #pragma once

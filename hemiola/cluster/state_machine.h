@@ -3,8 +3,8 @@
 // its workers, and ends when the job ends. The *membership* is the ordered list of the job's nodes,
 // and the first of them is the *leader*. On the leader this state machine also hosts the
 // coordinator (coordinator.h), which *admits* nodes (accepts them into the membership) and assigns
-// work. A *worker* is a training thread, and a *link* is the connection between two members.
-// Successive memberships are numbered by their *Generation*.
+// *work*, the blocks of training data. A *worker* is a training thread, and a *link* is the
+// connection between two members. Successive memberships are numbered by their *Generation*.
 //
 // The event loop, real or simulated, starts the state machine with a timer event whose tag is 0
 // (Tag::begin). The state machine puts all its effects, such as messages to send, into an Outbox.
@@ -32,8 +32,8 @@
 // The rows of the model's parameter tables (matrices) are divided among the nodes. They are
 // *rebalanced*, so that each node owns a fair share again, only when a new membership begins. When
 // the tables are ready for that (the notice RebalanceReady), the leader proposes a membership with
-// the same members. That is never urgent, so it waits while anything else is going on, and any
-// other membership replaces it.
+// the same members. That is never urgent, so it waits during another change of the membership or a
+// shutdown, or while the membership cannot be stored. Any other membership replaces it.
 //
 // The leader decides why a job ends, so that all nodes give the same reason. Other nodes report
 // what they observe and wait briefly for its answer. A node ends on its own only if it has lost the
@@ -153,10 +153,10 @@ class ClusterStateMachine : public StateMachine {
     Failed failed;
     Instant deadline;
   };
-  // Failed members cannot be removed until the membership store or half of the members answer.
+  // The job is blocked (see BlockedJob).
   struct Blocked {
     Instant since;
-    std::optional<ProgressLog> log;  // as it was then, until it is handed out in BlockedJob
+    std::optional<ProgressLog> log;  // as it was at `since`, until it is moved into a BlockedJob
   };
 
   // Events, timers and heartbeats: state_machine.cc.
@@ -181,7 +181,7 @@ class ClusterStateMachine : public StateMachine {
   Heartbeat next_heartbeat(Instant now);
   // Whether this node now exchanges heartbeats with all others. That is always so in a small job
   // and on the leader. Other nodes of a large job do it only outside the phase `running`, or while
-  // a link has failed or its heartbeats are late.
+  // some link has failed or the heartbeats on it are late.
   bool is_on_alert(Instant now) const;
   // Tells the failure detector from whom to expect heartbeats, and returns those peers.
   std::vector<NodeId> choose_heartbeat_peers(Instant now);
@@ -217,8 +217,8 @@ class ClusterStateMachine : public StateMachine {
   void on_link_report(NodeId from, Generation generation, const Heartbeat& heartbeat, Instant now,
                       Outbox& out);
   void review_links(Instant now, Outbox& out);
-  // Sends a heartbeat at once to the peers whose links have changed, and to the longest-serving
-  // member that this node reaches, because that member holds the roll call.
+  // Sends a heartbeat at once to the peers whose links have just failed or recovered, and to the
+  // longest-serving member that this node reaches, because that member holds the roll call.
   void announce_links(std::set<NodeId> changed, Instant now, Outbox& out);
   void end_roll_call(Instant now, Outbox& out);
   void act_on_roll_call(const Survivors& survivors, const LinkReport& own, Instant now,
@@ -266,7 +266,7 @@ class ClusterStateMachine : public StateMachine {
   DataFingerprint data_;  // identifies this node's training data
   std::vector<Envelope>
       future_messages_;  // sent under memberships that this node does not have yet
-  // Requests to join or leave from nodes that learnt before this one that it is the leader.
+  // Requests to join or leave that arrived before this node knew that it is the leader.
   std::map<std::pair<NodeId, Kind>, Envelope> deferred_requests_;
 
   std::optional<Blocked> blocked_;

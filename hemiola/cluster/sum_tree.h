@@ -2,7 +2,7 @@
 // as barriers. Successive sums are numbered, and each is called a *round*.
 //
 // If every worker sent its contribution to the *leader*, the node that coordinates the job, the
-// leader would handle two messages for each of them. Instead each node adds up the contributions
+// leader would handle two messages for each worker. Instead each node adds up the contributions
 // (*parts*) of its own workers and of up to kFanOut children, and sends one part to its parent. The
 // leader is the root. It completes the sum (work_coordinator.h), which then travels back down.
 //

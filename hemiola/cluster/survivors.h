@@ -4,7 +4,8 @@
 // removed from the *membership*, the ordered list of the job's nodes. Removing a node as soon as
 // another reports it as silent would let one node that receives nothing evict all healthy ones.
 // Instead one node, the *deciding node*, makes the choice once, from the reports of all nodes that
-// it can reach:
+// it can reach. A report lists a node's *bad* links, which have failed, are missing heartbeats, or
+// are not connected yet. Its other links are *good*. The choice has two steps:
 //
 //  1. A node to which none of the reporting nodes has a good link is *unreachable*, and is removed.
 //  2. If failed links remain, one end of each is removed. In order of importance, the choice keeps
@@ -47,8 +48,9 @@ struct Connectivity {
   // known to have exited.
   std::set<NodeId> ended;
   bool self_must_stay = false;  // `self` hosts the service that stores the membership
-  // The members with which `self` last began to train, and those of each later membership. Backups
-  // move before training begins, so a row's two copies may be on neighbours in any of these lists.
+  // The members with which `self` last began to train, and those of each later membership. After a
+  // change of the membership, backups move to the new neighbours even before training resumes, so a
+  // row's two copies may be on neighbours in any of these lists.
   std::vector<std::vector<Member>> recent_rings;
 };
 

@@ -70,8 +70,7 @@ class WorkCoordinator {
 
   // Interrupts the current pass by refusing requests for blocks. Workers that get no block try to
   // end the pass, which they do by contributing to a sum, and the pause lasts until that sum is
-  // complete. If a request was refused although blocks were left, the pass does not end with that
-  // sum.
+  // complete. That sum ends the pass only if no worker was refused while blocks were left.
   void pause() { paused_ = true; }
   // Assigns no more blocks, under this membership or a later one, so that the workers finish.
   void stop(Outbox& out);
@@ -94,7 +93,7 @@ class WorkCoordinator {
   std::optional<Instant> running_since_;
 
   ProgressLog log_;
-  ProgressLog log_at_start_;  // what was done when work began under this membership
+  ProgressLog log_at_start_;  // log_ as it was when work began under this membership
 
   // Statistics of the latest change of the membership, for the job's history (history.h):
   std::optional<Instant> interrupted_since_;  // when the change stopped the work

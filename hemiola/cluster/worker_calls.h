@@ -102,7 +102,7 @@ class WorkerCalls {
   std::set<uint32_t> unfinished_blocks_;
   uint32_t block_reports_ = 0;  // BlocksDone messages since the last contribution to a sum
 
-  std::vector<PendingCall> pending_;  // in order of posting
+  std::vector<PendingCall> pending_;  // in the order in which the calls arrived
   std::map<WorkerId, FixedShare> fixed_shares_;
   // Every request for blocks carries a hash of the list of all blocks. The latest list is kept, so
   // that it is hashed only once.

@@ -63,7 +63,7 @@ struct CodecKernels {
   void (*from_bf16)(const unsigned char* halves, size_t n, const DecodeInto& into) = nullptr;
   // Encodes the changes, values - base.
   void (*changes_to_bf16)(const BasedRows& rows, unsigned char* halves) = nullptr;
-  // Adds the changes to the base, and sets the values to the new base.
+  // Decodes the changes in `halves`, adds them to the base, and sets the values to the new base.
   void (*changes_from_bf16)(const unsigned char* halves, const BasedRows& rows) = nullptr;
 
   // Accumulates sixteen partial sums, whatever the register width, and then adds them.

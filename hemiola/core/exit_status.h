@@ -37,8 +37,8 @@ inline constexpr int kAloneStatus = 5;   // one of its workers failed; the other
 
 inline bool job_finished(const JobOver& over) { return over.ok && !over.early; }
 
-// Why the job has not finished: the specific error code if there is one, or else the code that the
-// flags of `over` imply.
+// Why the job has not finished: `over.code` if the job failed with a code more specific than
+// job_failed, or else the code that the flags of `over` imply.
 // REQUIRES: !job_finished(over).
 inline ErrorCode code_of(const JobOver& over) {
   if (over.ok) return over.left ? ErrorCode::left : ErrorCode::interrupted;

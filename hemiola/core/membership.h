@@ -39,8 +39,8 @@ struct Membership {
   std::vector<Member> leaving;
   // Whether training has begun, that is, workers have already run in an earlier generation.
   bool begun = false;
-  // Identifies the run (this execution of the job), including the folder to which it writes its
-  // checkpoints and results. The first leader sets it, and later ones keep it.
+  // Identifies the run (this execution of the job). Among other things it encodes the run's id and
+  // the path of its output folder. The first leader sets it, and later ones keep it.
   std::string run;
   // Meaningful only if over(): the job has done all its work and was not stopped early.
   bool finished = false;

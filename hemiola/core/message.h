@@ -55,7 +55,7 @@ enum class Kind : uint16_t {
   reduce_part = 0x0112,  // a contribution to a sum over all workers
   reduce_sum = 0x0113,   // the result of that sum
   blocks_done = 0x0114,  // these blocks are finished
-  ask_leave = 0x0115,    // a node was asked to leave, or to end the job
+  ask_leave = 0x0115,    // a node asks the leader to let it leave, or to end the whole job
 
   // Parameter tables (table/messages.h).
   table_frame = 0x0201,  // a bundle of requests, rows and updates
@@ -70,7 +70,7 @@ enum class Kind : uint16_t {
   average_acked = 0x0305,  // only acknowledges messages
   chunk_taken = 0x0306,    // the sender has processed a chunk
   // Averaging with the neighbours in a graph. If rounds may go ahead without slow workers, they are
-  // grouped into cycles, in each of which every edge of a spanning tree is used for averaging.
+  // grouped into cycles. In each cycle, every edge of a spanning tree is used for averaging.
   mix = 0x0310,           // the sender's values of a chunk
   skip = 0x0311,          // the sender misses this round
   done = 0x0312,          // the sender takes part in this round
@@ -89,12 +89,12 @@ enum class Kind : uint16_t {
   member_ready = 0x0340,  // a member has finished a step, or has run out of data
   begin_round = 0x0341,   // a round begins
   block = 0x0342,         // the sender's values of a block
-  block_delta = 0x0343,   // the correction that leads to the block's mean
+  block_delta = 0x0343,   // the change that brings the receiver's values of a block to the mean
   trade = 0x0344,         // the group will average with another group
   block_mean = 0x0345,    // a group's mean of a block, for the other group
   regroup = 0x0346,       // a new division into groups, for the first worker of each group
   speeds = 0x0347,        // the step time of each member
-  drained = 0x0348,       // tells a member without data that nothing is in flight
+  drained = 0x0348,       // tells a member that has run out of data that nothing is in flight
   regrouped = 0x034a,     // the new division into groups, for the members
 
   // File transfer: a request and its answer (transfer/calls.h).

@@ -101,9 +101,9 @@ struct Prepared {
   uint64_t examples = 0;                      // in the data
   ErrorCode code = ErrorCode::invalid_input;  // of the error
   // How many state machines keep the model, and must be ready before work starts. That depends on
-  // the method by which workers synchronise the model. The field is 0 unless the method was chosen
-  // only after loading, in which case it replaces the configured number
-  // (ClusterOptions::state_machines). Nodes check that they agree on it, as with the digest.
+  // the method by which workers synchronise the model. If the method was chosen only after loading,
+  // this number replaces ClusterOptions::state_machines. Otherwise it is 0. Nodes check that they
+  // agree on it, as with the digest.
   uint32_t state_machines = 0;
 };
 // The user or the system asks this node, or the whole job, to shut down gracefully.
@@ -124,7 +124,7 @@ struct StoreLost {
   std::string why;
 };
 
-// The model is kept either in tables, whose rows are spread over the nodes, or in replicas, whole
+// The model is kept in tables, whose rows are spread over the nodes, or in replicas, whole
 // copies that are averaged. The state machine of the tables or replicas has found a NaN or an
 // infinity, which it must not send to other nodes (core/finite.h).
 struct StateFailed {
@@ -157,7 +157,7 @@ struct Connected {};
 // came from.
 struct RowsRecovered {
   uint64_t from_backups = 0;     // from the copies that other nodes keep
-  uint64_t from_checkpoint = 0;  // or from an older copy; their latest updates are missing
+  uint64_t from_checkpoint = 0;  // their updates since that checkpoint are missing
   uint64_t initial = 0;          // no copy was left: they have their initial values again
   uint64_t maybe_stale = 0;      // from backups, but a failed node may have had newer values
 

@@ -64,7 +64,7 @@ struct TableStats {
   StalenessHistogram staleness;
   Duration wait_rows;   // blocked until rows arrived
   Duration wait_clock;  // blocked until slower workers had advanced their clocks
-  // By NodeId: the time of both kinds spent waiting for that node.
+  // By NodeId: the part of wait_rows and wait_clock that was spent waiting for that node.
   std::vector<Duration> waited_for;
 
   // Records that the worker has waited this long for `node`.

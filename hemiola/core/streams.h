@@ -35,7 +35,7 @@ class Streams {
     uint32_t number = 0;
     Kind kind{};
     Bytes body;
-    // The head that travels in the envelope instead of the body. Used only by send_all().
+    // The StreamHead, if it travels in the envelope and not in the body. Used only by send_all().
     StreamHead beside{};
   };
 

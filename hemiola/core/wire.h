@@ -89,7 +89,7 @@ class Reader {
   explicit Reader(std::span<const std::byte> bytes) : bytes_(bytes) {}
   explicit Reader(const Bytes& bytes) : bytes_(bytes.span()) {}
 
-  // A bool must be 0 or 1, so that what was read is written again as the same bytes.
+  // A bool must be 0 or 1, so that encoding a decoded message gives the same bytes again.
   template <Packed T>
   T get() {
     if constexpr (std::is_same_v<T, bool>) {

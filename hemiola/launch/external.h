@@ -1,9 +1,9 @@
 // Joining a job that an external launcher has started, such as Slurm, mpirun, torchrun or
 // Kubernetes. Hemiola's own launcher, which would tell each process how to join, is then absent.
-// Each process knows only its rank and the address of node 0 (find_place() in hemiola/launch.h),
-// which come in a LaunchPlace. From these it derives its NodePlace, which is all that it needs to
-// join: where to listen, under which host name the others can reach it, and the secret with which
-// nodes authenticate each other.
+// Each process knows only its rank and the address of node 0, which find_place() in
+// hemiola/launch.h returns in a LaunchPlace. From these it derives its NodePlace, which is all that
+// it needs to join: where to listen, under which host name the others can reach it, and the secret
+// with which nodes authenticate each other.
 #pragma once
 
 #include <string>

@@ -32,8 +32,8 @@ struct NodeOrder {
   std::string name;                           // of the job
   uint32_t nodes = 1;                         // how many there are at the start of the job
 
-  // These two are needed to start the node's process. On another host, a wrapper process that ssh
-  // runs there does that (remote_link.h).
+  // These two are needed to start the node's process. On another host it is started by a wrapper
+  // process, which is run over ssh (remote_link.h).
   bool user_program = false;  // the node runs a user's own program, not a built-in model
   Environment environment;    // variables to add, such as RANK
 };

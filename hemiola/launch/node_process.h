@@ -87,8 +87,8 @@ class NodeProcess {
 
   void request(Request request);
   void send_signal(int signal);
-  // Asks the node to end the job. A user program that is not in the job does not read requests, so
-  // it is also sent `signal`.
+  // Asks the node to end the job. A user program that has not joined the job yet, or has already
+  // reported its outcome, does not read requests, so it is also sent `signal`.
   void interrupt(int signal);
   // True if interrupt() has sent a signal, or if the wrapper on a remote host may have sent one.
   bool got_signal() const { return got_signal_; }
@@ -118,8 +118,8 @@ class NodeProcess {
   int exit_code() const;  // as a shell shows it: 128 plus the number for a signal
   // How the node has ended, as one of the exit codes in core/exit_status.h; -1 if it was killed.
   int status() const;
-  // The cause that it has reported. Over ssh this is more exact than the code in outcome(), which
-  // is then derived from an exit code.
+  // The cause of the failure that it has reported. Over ssh this is more exact than the code in
+  // outcome(), which is then derived from an exit code.
   ErrorCode error_code() const;
   bool ended_as(int wanted) const { return status() == wanted; }
   bool ended_gracefully() const;  // the job is done or was stopped, or this node has left

@@ -5,7 +5,7 @@
 // membership, which is the list of the job's nodes. On several hosts they use TCP, and the
 // supervisor itself holds the membership (remote_link.h). In both cases a job's settings may
 // instead have the membership stored in etcd or in a folder on a shared file system. LaunchPlaces
-// hides this difference from the supervisor: it writes the *order* for each new process, which
+// hides these differences from the supervisor: it writes the *order* for each new process, which
 // tells it how to join (node_order.h), and it reads the membership wherever that is stored.
 #pragma once
 
@@ -24,8 +24,8 @@ namespace hemiola {
 
 class LaunchPlaces {
  public:
-  // `config` has the job's settings, `flags` says which run this is and what to print, and
-  // `options` has the hosts and the command to start. `config` and `options` must outlive this
+  // `config` has the job's settings, `flags` has the run's folder and id and says what to print,
+  // and `options` has the hosts and the command to start. `config` and `options` must outlive this
   // object. Throws Error if a host is unknown.
   LaunchPlaces(const EngineConfig& config, const Flags& flags, const LaunchOptions& options);
 

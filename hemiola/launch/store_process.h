@@ -1,6 +1,7 @@
-// The helper process that stores the membership (the list of current nodes) of a job on one machine
-// (net/membership/membership_store.h). It is separate from the supervisor, which starts the nodes,
-// so that it can be restarted if it fails; the new process reads the membership from a file.
+// The helper process that stores the membership (the list of current nodes) of a job whose nodes
+// all run on one machine (net/membership/membership_store.h). It is separate from the supervisor,
+// which starts the nodes, so that it can be restarted if it fails; the new process reads the
+// membership from a file.
 #pragma once
 
 #include <sys/types.h>

@@ -19,8 +19,8 @@
 //     soon after starting.
 //   - The process was started to join the running job and has failed, or one of its workers has
 //     thrown an exception that concerns only this node: the job continues without the node.
-//   - The process was the last one in the membership: the supervisor restarts all nodes from the
-//     newest checkpoint.
+//   - The process was killed or removed, and no other process in the membership is still running:
+//     the supervisor restarts all nodes from the newest checkpoint.
 //   - Any other failure: the supervisor gives the other processes a moment to report their errors,
 //     and then kills them.
 //

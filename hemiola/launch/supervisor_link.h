@@ -38,8 +38,8 @@ class SupervisorLink {
   SupervisorLink(int fd, NodeOrder order) : fd_(fd), order_(std::move(order)) {}
 
   const NodeOrder& order() const { return order_; }
-  // For net::LeaveRequests, which reads the supervisor's requests to leave or to end the job. It
-  // stays open until the process ends.
+  // For net::LeaveRequests, which reads the supervisor's requests to leave or to end the job. The
+  // descriptor stays open until the process ends.
   int fd() const { return fd_; }
 
   // Reports how the job has ended for this node. Call it when the job's outputs, such as the model,

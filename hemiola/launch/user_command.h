@@ -15,11 +15,11 @@ std::string job_name_of(const std::vector<std::string>& command);
 // Whether the command runs a Python script, directly or through a tool such as `uv run`.
 bool runs_python(const std::vector<std::string>& command);
 
-// PyTorch and NumPy start one thread per core unless this variable says otherwise, and the rounding
-// of their results depends on the number of threads. The supervisor therefore gives the environment
-// variable the same value in all Python processes: the value in the supervisor's environment, or
-// else 1. Dividing the cores among the nodes would make the results depend on the number of nodes
-// and on the machines.
+// PyTorch and NumPy start one thread per core unless OMP_NUM_THREADS says otherwise, and the
+// rounding of their results depends on the number of threads. The supervisor therefore gives this
+// environment variable the same value in all Python processes: the value in the supervisor's
+// environment, or else 1. Dividing the cores among the nodes would make the results depend on the
+// number of nodes and on the machines.
 inline constexpr const char* kThreadCountVariable = "OMP_NUM_THREADS";
 
 }  // namespace hemiola

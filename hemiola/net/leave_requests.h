@@ -63,8 +63,9 @@ class LeaveRequests {
   LeaveRequests& operator=(const LeaveRequests&) = delete;
 
   // Sets the listener, the function that receives each request as a LeaveAsked, which has the two
-  // arguments of asked(). While there is none, a user's signal ends the process at once, because
-  // there is nothing to shut down yet, and a launcher's request is kept for the listener.
+  // arguments of asked(). While there is no listener, a signal ends a From::user process at once,
+  // because there is nothing to shut down yet. A From::launcher process keeps the request for the
+  // listener.
   void set_handler(std::function<void(LeaveAsked)> to);
   // Makes a request that this node leaves, or that the whole job ends. With `may_wait` the node
   // stays for as long as the job would have too few nodes without it. Returns false if there is no

@@ -36,8 +36,8 @@ struct LinksOptions {
   size_t high_water_bytes = size_t{64} << 20;
   size_t max_strangers = 64;
   int hello_ms = 5'000;  // how long the handshake, which authenticates a connection, may take
-  int join_ms = 60'000;  // after this time, a peer that cannot be reached counts as lost
-  // After this time, a machine that does not respond at all counts as lost.
+  int join_ms = 60'000;  // how long a peer is dialled before it counts as lost
+  // A TCP connection counts as broken when the other machine has not responded for this long.
   int silence_ms = 15'000;
 };
 

@@ -49,7 +49,7 @@ struct NodeOptions {
   size_t max_frame_bytes = size_t{256} << 20;  // the longest message
   int join_ms = 60'000;                        // the time allowed for connecting to a peer
   int hello_ms = 5'000;                        // for a new connection to authenticate itself
-  int silence_ms = 15'000;    // after this time, a machine that does not respond counts as lost
+  int silence_ms = 15'000;    // after this time, a host that does not respond counts as lost
   int spin_us = 20;           // how long a waiting worker polls before it sleeps
   int flush_ms = 2'000;       // at the end: to send what is queued, and for peers to close
   size_t max_strangers = 64;  // limits the connections that are not authenticated yet (links.h)
@@ -83,8 +83,8 @@ class Node final : private LinkSink {
   Node(const Node&) = delete;
   Node& operator=(const Node&) = delete;
 
-  // Runs the job in the calling thread, starting with a timer event that makes the cluster state
-  // machine, which manages the membership, join the job. When it returns, all workers have ended
+  // Runs the job in the calling thread. It first sends a timer event to the cluster state machine,
+  // which manages the membership and now joins the job. When run() returns, all workers have ended
   // and all links are closed, and the result says how the job has ended. Call it once.
   JobOver run();
 
@@ -140,8 +140,8 @@ class Node final : private LinkSink {
   // Joins the workers that stop_workers() has told to stop, and tells the state machines that they
   // have stopped. This ends the phase that parting_ describes.
   void end_parting();
-  // Cancels the timers of the state machines that are created anew for each membership. They
-  // include those that synchronise the model (the state that the nodes share).
+  // Cancels the timers of the state machines that are created anew for each membership. These
+  // include the state machines that synchronise the model, which is the *shared state*.
   void forget_timers_of_shared_state();
   void take_external_events();
   bool halted() const { return over_ || parting_; }

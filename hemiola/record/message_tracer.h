@@ -10,9 +10,10 @@
 // that message. A call that completes inherits the cause of the event that has completed it.
 //
 // For example, worker A waits at a barrier from time 0. Worker B arrives at time 5 and tells the
-// leader, whose answer reaches A at time 6. The cause is B's call, so A has waited for B from 0 to
-// 5, and has communicated from 5 to 6. If A fetches a row of parameters that the node which stores
-// it can send at once, the cause is A's own call, and all of the time is communication.
+// node that coordinates the barrier, whose answer reaches A at time 6. The cause is B's call, so A
+// has waited for B from 0 to 5, and has communicated from 5 to 6. If A fetches a row of parameters
+// that the node which stores it can send at once, the cause is A's own call, and all of the time is
+// communication.
 //
 // If the process of a node was suspended, it has delayed every chain of events that passes through
 // it. For chains that began before it woke up, the node therefore names itself as the cause, with

@@ -55,11 +55,12 @@ class NodeRecorder {
   // The names of the parameter tables, so that the report can name the rows of parameters that
   // workers waited for most.
   void set_table_names(std::vector<std::string> names);
-  // Adds what is known about other processes, or about those from before the run was resumed.
+  // Adds the record of another process, which may be one that ran before the run was resumed.
   void merge(ProcessRecord process);
   // Like merge(), but `update` has only the process's latest intervals. The earlier intervals are
   // kept, and so are the known incidents if `update` has none. It is ignored unless this node
-  // already has a matching record of that process.
+  // already has a record of that process, not combined with others, which has intervals of the same
+  // length and ends no later than `update`.
   void merge_update(ProcessRecord update);
   // The records of all processes that this node knows, with its own as of the last measure().
   std::vector<ProcessRecord> processes();
@@ -73,8 +74,9 @@ class NodeRecorder {
   // The shared time at which the record's time axis begins, if it is known yet.
   std::optional<Instant> origin() const { return origin_; }
   void set_origin(Instant origin) { origin_ = origin; }
-  // On the leader: chooses the origin if there is none, so that `now` falls at the end of the
-  // records that it has. A resumed run thus continues their time axis.
+  // Called on the leader, the node that coordinates the job. If there is no origin yet, chooses it
+  // so that `now` is the time at which the known records of other processes end. A resumed run thus
+  // continues their time axis.
   void choose_origin(Instant now);
   // Converts a time on this node's clock to seconds on the time axis.
   // REQUIRES: the origin is known.

@@ -1,12 +1,13 @@
 // Builds the *record* of this process: a timeline of how its workers (training threads) spent their
 // time, what it sent, which values the training metrics had, and which *incidents* occurred. An
-// incident is a checkpoint, or a node that fails, leaves or joins. The leader collects the records
-// of all processes, so that the performance of the run can be analysed (record.h).
+// incident is a checkpoint, or a node that fails, leaves or joins. The *leader*, the process that
+// coordinates the job, collects the records of all processes, so that the performance of the run
+// can be analysed (record.h).
 //
 // The record divides time into intervals of equal length. A measurement covers a span of time that
 // need not fit these intervals, so it is spread evenly over the intervals that it overlaps. All
-// times are seconds since training first began. The class remembers the earliest interval that has
-// changed, so that only the new part has to be sent to the leader.
+// times are seconds since the run first began to train. The class remembers the earliest interval
+// that has changed, so that only the new part has to be sent to the leader.
 #pragma once
 
 #include <deque>
@@ -34,7 +35,7 @@ class ProcessRecorder {
 
   bool has_begun() const { return process_.interval_seconds > 0; }
   void begin(double time);  // starts the record at `time`
-  // Extends the record to `time`. The following methods cut off what is later than that.
+  // Extends the record to `time`. add() and add_metric() clamp later times to the record's end.
   void advance(double time);
 
   // Notes that the whole process was suspended in this range. add() then counts the workers' time

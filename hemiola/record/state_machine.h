@@ -61,8 +61,8 @@ class RecordStateMachine final : public StateMachine {
   struct Collector {
     NodeId node;
     uint64_t instance = 0;    // changes when the node is restarted
-    bool has_record = false;  // it has got all that this node has sent so far
-    bool has_others = false;  // and the records of other processes that this node has
+    bool has_record = false;  // it was sent this node's whole record, so updates suffice
+    bool has_others = false;  // it was sent the other processes' records that this node holds
   };
 
   // A Notice is a message from another state machine of this node, and the Membership is the list

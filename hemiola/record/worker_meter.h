@@ -52,9 +52,9 @@ class WorkerMeter {
   Activity switch_to(Activity activity, Instant now);
 
   // These mark the beginning and the end of a call. `cause` is the call, possibly of another
-  // worker, that has set off the messages which ended this one. The time until that call was made
-  // counts as waiting for its node, and the rest as communicating. end_call() returns how long the
-  // worker was blocked.
+  // worker, that has set off the messages which ended this one. The time before `cause` was made
+  // counts as waiting for the node on which it was made, and the rest as communicating. end_call()
+  // returns how long the worker was blocked.
   void begin_call(Instant now);
   Duration end_call(Instant now, const std::optional<Cause>& cause);
   // The call has ended without an answer, because the set of nodes changes.

@@ -44,7 +44,7 @@ struct WorkerTotals {
   // Without `wait_rows` and `wait_clock`, which are counted in `tables`.
   TimeSpent time;
   WorkerStats tables;  // accesses to each table (matrix) of parameters
-  // Under model averaging: how often other workers changed a replica during one of its steps.
+  // Under model averaging: how often others changed a worker's replica during one of its steps.
   DelayHistogram delays;
   // The number of averaging rounds (exchanges between workers) on this node. The key is a phrase
   // that says why a round ended, such as "all that had work left were ready".
@@ -76,9 +76,9 @@ struct RunTotals {
   double ns_per_example = 0;  // typical computing time of a worker for one example
   uint64_t bytes_sent = 0;
   uint64_t messages = 0;
-  // How often the set of nodes has changed, or the rows were redistributed among the nodes.
+  // How often the set of nodes has changed, or the tables' rows were redistributed among the nodes.
   uint64_t membership_changes = 0;
-  History::Counts history;  // how many nodes and rows were lost, and similar counts
+  History::Counts history;  // how many nodes and table rows were lost, and similar counts
   // The run was asked to stop and has shut down gracefully.
   bool ended_early = false;
   PartialEpoch beyond;  // the work after the last complete epoch
@@ -91,11 +91,11 @@ struct RunTotals {
 struct CheckpointTotals {
   uint64_t written = 0;
   uint64_t failed = 0;         // a disk failed, or a node did not answer
-  uint64_t left_out = 0;       // skipped, because the last one was still being written
+  uint64_t left_out = 0;       // skipped, because the previous one was still being written
   uint64_t bytes = 0;          // of those written
   double blocked = 0;          // seconds that training was stopped for them
   double longest_blocked = 0;  // for one of them
-  // The checkpoint of the end of the run is complete.
+  // The run's final checkpoint has been written completely.
   bool has_last = false;
 };
 

@@ -17,8 +17,8 @@ std::string live_line(const LiveState& state);
 // has processed `done` bytes in `seconds` so far.
 std::string activity_line(const ActivityStarted& activity, uint64_t done, double seconds);
 
-// Drops fields from the end of the line until it is shorter than `columns`, because a line that
-// wraps cannot be redrawn.
+// A line consists of fields that are separated by two spaces. This drops fields from its end until
+// it is shorter than `columns`, because a line that wraps cannot be redrawn.
 std::string fitted(std::string line, size_t columns);
 
 // The line for a finished epoch. `epochs` is the planned number of epochs, or 0 if it is not known

@@ -7,11 +7,11 @@
 // model are backed up on a second node; until then the leader would assign it again after a
 // failure.
 //
-// Blocks are normally processed in the order in which they were assigned. The exception is a large
-// job whose blocks form a grid, as in matrix factorisation. All blocks in one *column* of the grid
-// update the same *partition*, a group of parameter rows that moves to the node that needs it. A
-// worker then asks to reserve one of several columns, and processes the blocks of whichever it gets
-// first (table/rotation/reservations.h).
+// Blocks are normally processed in the order in which they were assigned. The exception is a job
+// that has many nodes and whose blocks form a grid, as in matrix factorisation. All blocks in one
+// *column* of the grid update the same *partition*, a group of parameter rows that moves to the
+// node that needs it. A worker then asks to reserve one of several columns, and processes the
+// blocks of whichever it gets first (table/rotation/reservations.h).
 //
 // A *pass* is one loop over all blocks (operations.h), and its *plan* is the list of these blocks.
 // A *generation* is the time between two changes of the set of nodes (generation.h).

@@ -33,9 +33,9 @@ namespace hemiola::runtime {
 std::optional<WorkerId> first_unequal_worker(std::span<const double> hashes);
 
 // Thread safety: the thread of the user's program makes all calls except begin_generation(), which
-// is called by a second thread that the engine runs for this worker. They need no lock, because the
-// program changes the fields that both use only within attempts, and no attempt runs during
-// begin_generation().
+// is called by a second thread that the engine runs for this worker. The fields that both threads
+// use need no lock, because the program changes them only within attempts, and no attempt runs
+// during begin_generation().
 class BlockLoops {
  public:
   // `declared` has the tables that the program has declared, `slot` runs its attempts, and
@@ -69,7 +69,7 @@ class BlockLoops {
   std::optional<Examples> next_examples();
 
   // The zero-copy level. partition() returns the group of a table's rows that `block` uses.
-  // evaluate() treats the parts into which an evaluation of the model is divided as blocks.
+  // An evaluation of the model is divided into parts, and evaluate() treats each as a block.
   void for_each_block(const BlockPlan& plan, const std::function<void(Block&)>& body);
   PartitionRows partition(const Block& block, TableId table);
   std::vector<Metric> evaluate(const Evaluation& evaluation);

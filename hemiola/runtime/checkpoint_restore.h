@@ -5,7 +5,7 @@
 // parameter server. Under an *averaging scheme*, each worker instead trains a *replica* (a complete
 // copy of the model), and the replicas are averaged.
 //
-// The numbers of nodes and workers, the scheme and even the rows of the tables may differ from
+// The numbers of nodes and workers, the scheme and even which rows the tables have may differ from
 // those of the run that wrote the checkpoint. The parameters are always restored. What a scheme
 // keeps in addition, such as momentum and error-feedback residuals, is restored only as far as it
 // is still valid for the new scheme, settings and numbers of nodes and workers.

@@ -1,7 +1,7 @@
 // What a user's training code (the *program*) declares before it starts: its parameter tables, its
 // samplers (which draw random rows), its hooks (maintenance functions that run while nobody
-// trains), and a description of its model. A node builds its state machines from the declarations
-// of its first worker.
+// trains), and a description of its model. A node sets up its share of the model, and the protocols
+// that synchronise it, from the declarations of its first worker.
 //
 // A *table* is a matrix of parameters that Hemiola stores, and a *push* is an update to its rows. A
 // *replica* is a worker's complete copy of a model. The *scheme* is the method by which workers
@@ -28,10 +28,11 @@ namespace hemiola::runtime {
 
 struct DeclaredTable {
   TableSpec spec;             // its name, size, initial values and optimizer
-  TableDetails details = {};  // what its rows stand for, and how they are grouped
+  TableDetails details = {};  // what its rows stand for, and their partitions (see rotates())
   // The floats of a row that the program sees. The rest of spec.row_length are the state of the
   // table's optimizer, or the stamps of an `exact` table (see below). If `growth` sets limits, the
-  // last float of a row keeps track of them (table/store/row_format.h).
+  // last float of a row counts the pushes still needed to create it, or tracks how long it has not
+  // been updated (table/store/row_format.h).
   uint32_t length = 0;
   // The table applies each push only once, even if work is repeated after a failure. For that its
   // rows carry *stamps*, numbers that identify the work that they already include (row_copies.h).
@@ -48,8 +49,9 @@ struct DeclaredReplica {
 };
 
 struct DeclaredHook {
-  // The hook runs at a start or restart, or when the workers meet after a loop over the data or
-  // after pushes, or before saving.
+  // `start`: when training starts or resumes, or the set of nodes has changed. `epoch`: after a
+  // loop over the data, and in any other collective operation that follows a push. `save`: before a
+  // model or a checkpoint is written.
   Hook::When when{};
   uint32_t rounds = 0;  // how often it runs in a row; each round sees the previous one's changes
   std::function<void(const Hook&, Parameters&)> action;
@@ -102,8 +104,7 @@ class Declarations {
   // only for barriers and for saving.
   bool trains_tables() const;
   uint64_t averaged_values() const;  // how many floats of each worker are averaged
-  // The floats that are averaged or summed as a whole: averaged_values(), or the tensors that exact
-  // steps sum.
+  // The larger of averaged_values() and the number of floats in the tensors that exact steps sum.
   uint64_t dense_values() const;
   bool is_replica(const DeclaredTable& table) const;  // the table only stores a borrowed replica
   uint32_t copies_of_rows() const;                    // the number of nodes that store each row

@@ -8,8 +8,8 @@
 // these files into a checkpoint. If every worker trains its own copy of the model, that node alone
 // writes a file, because all nodes have the latest mean of the copies.
 //
-// The job may still recover, so the files are written in the background. Small tables are copied
-// for that. Large ones are read in place, and their file is abandoned if the job continues.
+// The job may still recover, so the files are written in the background. Small tables are first
+// copied in memory. Large ones are read in place, and their file is abandoned if the job continues.
 #pragma once
 
 #include <atomic>

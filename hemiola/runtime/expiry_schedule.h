@@ -4,9 +4,10 @@
 // Removing a row moves other rows in memory, and the row must also be removed from the backups and
 // caches on other nodes. That is simple while nobody trains, so it is done only in collective
 // operations, which are calls that all workers make together, such as a barrier. There the workers
-// also agree on the job's count of steps: each has counted its own since the last such operation,
-// and all take the largest number. A table is checked when that count has passed a multiple of a
-// quarter of `expire_after`, because a check visits every row and sends the table's backups anew.
+// also agree on the job's count of steps: each has added its own steps to the count that they last
+// agreed on, and all take the largest result. A table is checked when that count has passed a
+// multiple of a quarter of `expire_after`, because a check visits every row and sends the table's
+// backups anew.
 //
 // The count may fall behind, as in a run that resumes in the middle of an epoch, but it never
 // advances without a step. So rows may expire late, but not early (table/owner/row_expiry.h).

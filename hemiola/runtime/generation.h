@@ -9,7 +9,8 @@
 //
 // A *pass* is one collective operation, such as a loop over the data or a sum over all workers.
 // Each is an entry of the progress log, the job's record of completed work (operations.h).
-// *Closing* a pass records its result there. A *run* is one execution of the job.
+// *Closing* a pass records its result there. A *run* is one execution of the job, and the *leader*
+// is the node that coordinates it.
 #pragma once
 
 #include <atomic>
@@ -89,9 +90,9 @@ struct NodeGeneration {
   MemoryWatch* memory = nullptr;       // detects a lack of memory; set if the job trains tables
 
   // Set only until the job has begun: the pass at which it starts, which is 0 unless it resumes
-  // from a checkpoint. This node's tables have the values of that moment.
+  // from a checkpoint. This node's tables hold the values with which the job starts or resumes.
   std::optional<uint32_t> first_pass = {};
-  // The number of epochs that were complete at that start.
+  // The number of epochs that were complete when this run started or resumed.
   uint32_t first_epoch = 0;
   Concluded concluded = Concluded::not_yet;  // written by the node's first worker
   // For each worker of this node, its times and counters in earlier generations.
@@ -112,7 +113,7 @@ class WorkerGeneration {
 
   // This node's id, and the job's numbers of nodes and workers.
   const Place& place() const { return node.tables.place(); }
-  // Worker 0 acts for the leader, the node that coordinates the job.
+  // Worker 0 acts for the leader.
   bool is_leader() const { return port.worker().value == 0; }
   bool is_first_of_node() const { return port.worker() == place().first_worker(); }
   RunReport* report() const { return is_leader() ? node.report : nullptr; }
@@ -163,23 +164,23 @@ class WorkerGeneration {
   MeteredWorker& meter;  // measures how the worker spends its time, for the performance report
   std::function<void(size_t examples)> after_step;
   const std::unique_ptr<SharedState> state;  // the worker's access to the model
-  // Applies NodeGeneration::cost to each micro-batch if NodeGeneration::steps is set. For steps
-  // that go through `state`, that object applies the cost itself.
+  // Applies NodeGeneration::cost to each micro-batch if NodeGeneration::steps is set. If a step
+  // accesses the model through `state`, then `state` applies the cost.
   StepCharges charges;
   Duration idle, evaluating;  // time spent without work, and in evaluations
   BlockClient blocks;         // asks the scheduler for blocks (parts of the data)
 
   // The state and statistics of averaging NodeGeneration::borrowed_replicas.
   struct Averaging {
-    // Exchanges between workers are suspended until the first mean over all workers in a
-    // generation.
+    // False until the mean of all workers' replicas has been computed once in this generation.
+    // Until then, the workers' steps start no exchanges with other workers.
     bool is_running = false;
     Duration waited;        // the time spent waiting for exchanges
-    DelayHistogram delays;  // counts the steps by how often averaging changed the replica meanwhile
+    DelayHistogram delays;  // how many times averaging changed the replica during each step
     std::map<std::string, uint64_t> rounds;  // how many averaging rounds ended for each reason
   };
   Averaging averaging;
-  // Averages those replicas and copies them into their tables, before the model is saved.
+  // Averages the borrowed replicas and copies them into their tables, before the model is saved.
   std::function<void()> prepare_saving_replicas;
 
   // The following are equal in all workers, which may therefore base collective work on them.
@@ -188,8 +189,8 @@ class WorkerGeneration {
   bool model_is_evaluated = false;    // the model has not changed since its last evaluation
   bool has_final_checkpoint = false;  // the latest checkpoint also serves as the last of the run
 
-  // A copy of the state at the start of a pass, for checkpoints that are written during that pass
-  // (run_files.h).
+  // A copy of this node's tables or replicas at the start of pass `snapshot_pass`, for checkpoints
+  // that are written during that pass (run_files.h).
   std::optional<Checkpoints::Contents> snapshot;
   uint32_t snapshot_pass = 0;
 
@@ -209,7 +210,7 @@ class WorkerGeneration {
   Instant next_memory_check_;
 };
 
-// Adds up the counters of all workers, each of which calls it.
+// Adds up the times and counters of all workers and nodes. Every worker must call it.
 RunTotals totals_of_all_workers(WorkerGeneration& generation);
 
 }  // namespace hemiola::runtime

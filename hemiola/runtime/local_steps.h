@@ -4,9 +4,9 @@
 // wait for a sum of all workers' gradients.
 //
 // StepLoops (step_loops.h) runs the loops over steps and micro-batches, and calls this class. The
-// job's leader assigns the shares (steps/local_planner.h). After a step in which this worker has
-// trained, the configured method of averaging, such as local SGD or gossip, may exchange its copy
-// with those of other workers (program_replicas.h).
+// node that coordinates the job assigns the shares (steps/local_planner.h). After a step in which
+// this worker has trained, the configured method of averaging, such as local SGD or gossip, may
+// exchange its copy with those of other workers (program_replicas.h).
 //
 // No worker knows the totals of a whole step. So each keeps a *tally* of the examples that it has
 // trained on and of their loss. The next collective operation (a call that all workers make
@@ -30,7 +30,7 @@ namespace hemiola::runtime {
 // Thread safety: belongs to the thread that runs one worker's program (worker_slot.h).
 class LocalSteps {
  public:
-  // Begins a step with the share in `call`, the worker's completed request for its share.
+  // Begins a step. `call` is the worker's request for its share, and already holds the answer.
   void begin(const steps::TakeShare& call);
   // Returns the index of the share's next micro-batch, if any. `upcoming` gets the next few after
   // it, which may belong to the next step.

@@ -65,7 +65,8 @@ class MemoryWatch {
   struct Free {
     uint64_t bytes = 0, limit = 0;
   };
-  // The state of the machine or control group that is closest to its limit.
+  // Examines the machine and this process's control groups, and returns the numbers for the one
+  // that is closest to its limit.
   static Free ask_kernel();
 
   // `limit` is the number of bytes that the node may use. `ask`, which may be null, is ask_kernel()

@@ -65,11 +65,12 @@ class Node {
     // Sends files to the machine of the leader (the coordinating node). It is null if all nodes run
     // on this machine.
     std::shared_ptr<SendingStore> sending_store = nullptr;
-    bool sees_run_folder = true;  // the run's folder is the same as on node 0
+    bool sees_run_folder = true;  // this node can access node 0's folder of the run
     // Called before the run's results are written to summary.json.
     std::function<void()> before_summary = {};
-    // After a change of the membership, the rows of a table above this size are redistributed among
-    // the nodes while workers train, and not while they wait. Tests lower it.
+    // After a change of the membership, the rows of a large table are redistributed among the nodes
+    // while workers train, and not while they wait. A table is large if its size exceeds this
+    // number divided by the number of tables. Tests lower it.
     size_t large_bytes = TableOptions{}.large_bytes;
     steps::Tuning steps = {};  // message sizes of synchronous training steps
   };
@@ -136,7 +137,8 @@ class Node {
 
   Attachment attachment_;
   bool has_had_membership_ = false;
-  // Empty if no other process knows the run's folder, or if this node does not know it yet.
+  // Empty if no folder has been set up for the nodes to share, or if this node does not know that
+  // folder yet.
   std::optional<RunFolder> folder_;
   // The checkpoint that the run is resumed from, if any.
   std::unique_ptr<const Resumed> resumed_;

@@ -20,8 +20,9 @@ struct NodeSetup {
 
   const EngineConfig& engine() const { return settings.config(); }
   // Returns the name by which a message to the user refers to an injected fault. That is `flag`,
-  // the command-line option that requests the fault, if the application has a command line of its
-  // own (Config::frontend). Otherwise it is `field`, the corresponding field of Config.
+  // the command-line option that requests the fault, if the user's program takes such options, as
+  // `hemiola train` does (Config::frontend is set). Otherwise it is `field`, the corresponding
+  // field of Config.
   const char* fault_name(const char* flag, const char* field) const {
     return config.frontend ? flag : field;
   }
@@ -32,8 +33,7 @@ struct NodeSetup {
 EngineSettings settings_of(const Config& config,
                            const std::vector<NamedSetting>& from_launcher = {});
 Flags flags_of(const Config& config);
-// For a process that Hemiola's supervisor (the process that starts and restarts nodes) has not
-// started, and that therefore gets no settings from it. Throws Error.
+// Combines the results of settings_of() and flags_of() with a new event stream. Throws Error.
 NodeSetup setup_of(const Config& config, const std::vector<NamedSetting>& from_launcher = {});
 
 // Applies the settings that the user's callback Program::revise_settings has returned. Only the

@@ -75,7 +75,7 @@ class NodeState {
   void renew_tables(NodeCore& core, const Place& place, const Membership& membership,
                     const Storage& storage);
   void make_replicas(NodeCore& core, const Membership& membership, const Resumed* resumed);
-  // REQUIRES: the programs are still waiting for their first generation.
+  // REQUIRES: each worker's training program is still waiting for its first generation.
   void load_borrowed_replicas(const Resumed& resumed);
   // These two set up the third way of keeping the model, in which Hemiola only sums gradients.
   void start_steps(const Resumed* resumed);

@@ -84,12 +84,13 @@ class Operations {
   std::optional<PassTotals> close(WorkerGeneration& generation, std::string_view name,
                                   std::vector<double> values, std::vector<BlockDone> done = {});
   // Closes the current pass and marks it as void, so that recorded() skips it and its finished
-  // blocks do not count. REQUIRES: it had finished blocks when the generation began.
+  // blocks do not count. REQUIRES: some of its blocks were already finished when the generation
+  // began.
   void discard_pass(WorkerGeneration& generation);
 
   // Called when a program that is catching up has jumped to a *restart point*, a saved state of one
-  // of its loops. Undoes what it has changed in its replicas on its way there, because the job's
-  // model contains those changes already.
+  // of its loops. Undoes the program's changes to its replicas from before the jump, because the
+  // job's model contains those changes already.
   void after_jump(WorkerGeneration& generation) { rows_.discard_replica_changes(generation); }
 
   // Writes the results of the run and waits for the end of the job. `how` says whether the run has

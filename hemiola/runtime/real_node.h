@@ -84,8 +84,8 @@ class RealNode {
   // Records how the job has ended, and reports it to node_ and the supervisor.
   void end(const JobOver& over);
   bool is_alone() const { return place_.listen.empty(); }
-  // Whether this node is known to have started the job together with other nodes, so that node 0 is
-  // the process that began the run. That is not certain if this node joins later, or if an external
+  // Whether this node is known to be one of several that started the job together. If so, node 0 is
+  // the process that began the run. Returns false if this node joins later, or if an external
   // service such as etcd stores the *membership* (the list of the job's nodes).
   bool is_there_from_start() const;
 

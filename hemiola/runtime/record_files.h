@@ -46,7 +46,8 @@ class RecordFiles {
   // failure. They write both files, emit the event ReportWritten, and disable further writes.
   void write_result(const Summary& summary);
   void write_failure(const std::string& reason);
-  // Disables further writes. Afterwards this no longer uses the recorder's clock.
+  // Disables further writes. Afterwards the background thread no longer calls `recorder.now()`,
+  // which reads the clock of the node's event loop.
   void close();
 
  private:

@@ -51,16 +51,16 @@ class RestartableLoops {
   // adds metrics to the latest record, or to a new one if the program has had no epochs.
   void commit();
   void log(const std::vector<Metric>& metrics);
-  // Lets the leader, the coordinating node, report to the user those records that are complete and
-  // not reported yet. A WorkerGeneration is a worker's connection to the job until the set of nodes
-  // next changes.
+  // Lets the leader, the coordinating node, report to the user the records that are not reported
+  // yet, except that of an epoch that is still running. A WorkerGeneration is a worker's connection
+  // to the job until the set of nodes next changes.
   void report_records(WorkerGeneration& generation);
 
   // The following also serve the program's loops over synchronous training steps (step_loops.h),
   // which are numbered separately from the loops above.
 
-  // If the job has been in the loop before, restore() restores the loop's latest restart point and
-  // returns its content, a LoopState, which includes the number of the next iteration.
+  // If the loop already has restart points, restore() restores the latest one and returns its
+  // content, a LoopState, which includes the number of the next iteration.
   std::optional<LoopState> restore(WorkerGeneration& generation, uint32_t loop);
   void make_restart_point(uint32_t loop, LoopState state);
   // Calls `action`, and then undoes what it has done to the registered variables.

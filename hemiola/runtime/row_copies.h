@@ -100,8 +100,8 @@ class RowCopies {
   void share_adam_counts(std::span<const double> sums);
 
   // These add what the program has changed to the engine's rows; a second call adds nothing.
-  // push_edits() covers edited rows, and the others cover replicas too. take_changes_for_step()
-  // need not copy the replicas if the job has only one worker.
+  // push_edits() covers edited rows, and the others cover replicas too. However,
+  // take_changes_for_step() skips the replicas if the job has a single worker.
   void push_edits(WorkerGeneration& generation);
   void take_changes(WorkerGeneration& generation);
   void take_changes_for_step(WorkerGeneration& generation);
@@ -145,7 +145,8 @@ class RowCopies {
   // The parameters to read. Under schemes that average, these are the mean of all workers until
   // this worker changes something, and its own from then on.
   Parameters& for_reading(WorkerGeneration& generation) const;
-  // Calls `withdraw_` if this process is catching up and might read newer values than it should.
+  // Calls `withdraw_` if this process is catching up and might read newer values than the other
+  // workers read at the same point of the program.
   void require_trustworthy_reads(WorkerGeneration& generation) const;
   // These find the rows' addresses, and fill rows_ and latched_. The second is for the scheme in
   // which groups of rows (*partitions*) move between the nodes as a whole.
@@ -155,7 +156,8 @@ class RowCopies {
   // The worker's access to the distributed tables. It is nullptr under schemes that average, and if
   // whole partitions move between the nodes.
   Client* client_of(WorkerGeneration& generation) const;
-  // The groups of rows whose keys owned_keys() gives to this worker.
+  // This worker's share of the partitions in which its node stores a table. For a sparse table (one
+  // whose keys are any 64-bit ids), owned_keys() returns their keys.
   std::vector<PartitionView> own_partitions(WorkerGeneration& generation, TableId table) const;
   // Throws Error if a table occurs twice, or has no row with one of the keys.
   void check_parts(std::span<const Part> parts) const;

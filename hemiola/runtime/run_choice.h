@@ -20,8 +20,8 @@ namespace hemiola::runtime {
 // setup.flags, which the nodes are given. Returns nothing if the run writes no files. Throws Error.
 //
 // If Config::resume names a run, that run continues in its own folder. If it names a single
-// checkpoint or a saved model, or if Config::folder is a different folder, a new run begins from
-// there.
+// checkpoint or a saved model, or if Config::folder is a different folder, a new run begins with
+// the state that Config::resume names.
 std::optional<RunFolder> choose_run(NodeSetup& setup, bool simulated = false);
 // Calls Config::fetch_checkpoint, the user's function that copies a checkpoint from external
 // storage, unless the run has a checkpoint to resume from already. `decides` is true on the one
@@ -43,8 +43,8 @@ ResumeFlags checkpoint_to_resume(const NodeSetup& setup, const std::string& from
 void link_checkpoints(const EngineConfig& config, const Flags& flags);
 
 // Called when this node joins a job. Updates `flags` from `text`, the description of the chosen run
-// that the job's first node has sent (Membership::run). Returns false if `flags` already described
-// that run. Throws Error with the reason if the run cannot begin.
+// that comes with the list of the job's nodes (Membership::run). Returns false if `flags` already
+// described that run. Throws Error with the reason if the run cannot begin.
 bool join_run(const EngineConfig& config, const std::string& text, Flags& flags);
 
 }  // namespace hemiola::runtime

@@ -47,9 +47,9 @@ class RunFiles {
       : config_(config), declared_(declared), position_(position) {}
 
   // Runs that must be reproducible bit by bit (the setting sync.strict) can resume only between
-  // passes. For them this keeps the present state in memory, and a checkpoint within the pass that
-  // begins now writes that copy. It makes no copy if the parameters take more than a quarter of a
-  // node's memory.
+  // passes. For them this copies into memory what a checkpoint would contain now, and a checkpoint
+  // within the pass that begins now writes that copy. It makes no copy if the parameters take more
+  // than a quarter of a node's memory.
   void take_snapshot(WorkerGeneration& generation);
   // These write a checkpoint if one is due. `last` says that the epoch was the run's final one,
   // after which a checkpoint is written whether or not the interval has passed.
@@ -62,7 +62,8 @@ class RunFiles {
   // Returns when the checkpoint is on disk, or has failed.
   void checkpoint_now(WorkerGeneration& generation);
 
-  // Saves the model as that of `epoch`. A disk error here does not end the run.
+  // Saves the current model, with `epoch` in the names of its files. A disk error here does not end
+  // the run.
   void save_model(WorkerGeneration& generation, uint32_t epoch);
 
   // Writes the last checkpoint, the model and the summary. `how` says whether the run has stopped
@@ -92,7 +93,8 @@ class RunFiles {
   void fail_if_short_of_memory(WorkerGeneration& generation);
   // Whether take_snapshot() has kept a copy for the current pass.
   bool uses_snapshot(const WorkerGeneration& generation) const;
-  // Describes the unfinished epoch of a run that was stopped. `saves`: its model is being saved.
+  // Describes the unfinished epoch of a run that was stopped. `saves` says that the current model
+  // is going to be saved.
   PartialEpoch progress_beyond_last_epoch(WorkerGeneration& generation, bool saves) const;
   std::optional<Error> try_to_save(WorkerGeneration& generation, uint32_t epoch) const;
   // Runs `attempt` on all workers, and repeats it unless it has succeeded on all. After an ordinary

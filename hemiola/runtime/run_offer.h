@@ -33,7 +33,7 @@ struct RemoteRun {
   Flags flags;              // as node 0 has chosen them, with a checkpoint that can be read here
   bool sees_folder = true;  // this node can access node 0's folder of the run
 };
-// Asks node 0 for its run, and downloads the checkpoint unless both nodes share the folder.
+// Asks node 0 for its run, and downloads the checkpoint unless both nodes share the run's folder.
 // `config` has the job's settings. `run_call` posts a request to this node's event loop and waits
 // for it. If node 0 has been restarted since the run began, it offers nothing, and `flags` are
 // returned as they are.

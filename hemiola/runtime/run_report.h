@@ -20,8 +20,9 @@ namespace hemiola::runtime {
 class RecordFiles;
 class WorkerGeneration;
 
-// Thread safety: not thread-safe. Worker 0 makes the calls while it runs. After the workers have
-// ended, the thread that shuts the node down makes them.
+// Thread safety: not thread-safe. The job's worker 0, which is on the leader, makes the calls as
+// long as that worker runs. After the workers have ended, the thread that shuts the node down makes
+// them.
 class RunReport {
  public:
   // `flags` names the output folder and the checkpoint, if any, from which the run resumes.
@@ -98,9 +99,9 @@ class RunReport {
 
 // A text for the summary. It names the synchronisation scheme (how workers synchronise the model,
 // such as "ssp(3)"), followed by any staleness bounds that are set for single parameter tables. It
-// also names the placements, the policies that decide which nodes hold which rows: those that are
-// set for single tables, and the job's own if it moves or replicates rows and the scheme does not
-// already imply it.
+// also names the placements, the policies that decide which nodes hold which rows. Placements of
+// single tables are always named. The placement of the whole job is named only if it moves or
+// replicates rows and the scheme is not "rotate", which moves rows itself.
 std::string sync_text(const SyncOptions& sync);
 // The same, but "exact" if training uses exact steps (fully synchronous ones; step_loops.h), to
 // which these settings do not apply.

@@ -64,7 +64,8 @@ class SharedState {
   // Throws NonFiniteValue unless this node's part of the model is finite. REQUIRES: gather() has
   // been called.
   virtual void require_finite_model() = 0;
-  // Puts the model into the rows of this node's tables, from which it is saved.
+  // The model is saved from tables under every scheme. With replicas, this copies their mean into
+  // the rows that this node owns. Otherwise it only calls gather().
   virtual void copy_model_to_tables() = 0;
 
   virtual std::vector<TableStats> stats() const = 0;  // by table

@@ -27,7 +27,8 @@ struct StateNote {
   bool follows_operation = false;
   // The results of the last complete step, except for the summed tensors.
   steps::StepOutcome last_step;
-  // Snapshots of the program's loop counters and variables that the other nodes have not got yet.
+  // A RestartPoint holds the counters and variables from which a process can continue one of the
+  // program's loops. These are the points that have not been sent to the other nodes yet.
   std::vector<RestartPoint> restart_points;
 };
 

@@ -60,13 +60,13 @@ class StepLoops {
   // synchronise. The other arguments are parts of the same worker: `slot` provides its current
   // WorkerGeneration, `operations` runs collective operations, `loops` makes restart points,
   // `files` writes checkpoints, `replicas` averages the model after local steps, and `meter`
-  // measures time.
+  // measures how the worker spends its time.
   StepLoops(ExactModel model, const SyncOptions& sync, WorkerSlot& slot, ProgramPosition& position,
             Operations& operations, RestartableLoops& loops, RunFiles& files,
             ProgramReplicas& replicas, MeteredWorker& meter);
 
-  // Gets the state of the running job, or of its checkpoint. It is called when the program first
-  // needs the job.
+  // Gets the state of the running job, or of its checkpoint. It is called once the program has
+  // declared its model, before the first of its calls that needs a WorkerGeneration.
   void fetch_state(WorkerGeneration& generation);
 
   // Both return the index of the step that begins, or nothing if the loop is over.
@@ -104,7 +104,8 @@ class StepLoops {
     // Where in the program the state was saved.
     StateNote note;
     bool is_checkpoint = false;
-    // It has been loaded once ahead of its position, for code that expects the trained model.
+    // It has been loaded once ahead of its position, because no step was left to replay. The
+    // program's code after its last step expects the trained model.
     bool was_previewed = false;
   };
 
@@ -145,15 +146,15 @@ class StepLoops {
   ProgramPosition& position_;
   Operations& operations_;
   RestartableLoops& loops_;
-  // The node's part of the protocol, such as its sums of gradients. It is set by fetch_state().
+  // The node's data for exact steps, such as its sums of gradients. It is set by fetch_state().
   steps::NodeSteps* node_ = nullptr;
 
   std::optional<Pending> pending_;
   bool has_compared_model_ = false;  // with the other nodes, since this process began
   double last_pause_ = 0;            // in seconds since the job began
 
-  // A new process skips the loops that the job has finished. This flag says that the other programs
-  // left the last such loop with a `break`, which this process has therefore not executed.
+  // A new process skips the loops that the job has finished. This flag says that the last
+  // skipped loop had ended early, with a `break` that this process has never executed.
   bool skipped_a_break_ = false;
 
   Cursor current_;
@@ -166,8 +167,8 @@ class StepLoops {
   ProgramReplicas& replicas_;
   MeteredWorker& meter_;
   LocalSteps local_;
-  // Whether the worker has made a local step in an epoch since the workers last added up their
-  // counts of examples and their losses.
+  // Whether the worker's last local step was inside an epoch. It is cleared when the workers add up
+  // their counts of examples and their losses.
   bool has_stepped_in_epoch_ = false;
 };
 

@@ -42,8 +42,9 @@ class WatchedCluster final : public ClusterStateMachine {
   // (the event Prepared). `sharing` says how the workers synchronise the model, and decides the
   // advice that the user gets if communication is the bottleneck.
   SharingOfModel sharing;
-  // The number of floats in this node's replicas. The node sends no heartbeat while it copies or
-  // compresses a replica, so a large number extends the time for which it may be silent.
+  // The number of floats in this node's replicas (its workers' copies of the model). The node sends
+  // no heartbeat while it copies or compresses a replica, so a large number extends the time for
+  // which it may be silent without counting as failed.
   uint64_t averaged_values = 0;
   // Whether this class emits the event StopRequested at the next request to stop the job. The
   // thread that receives signals must not emit it, because a listener of `events` may block, and a

@@ -87,8 +87,8 @@ class Worker {
   RunFiles files;                  // writes checkpoints, the model and the results
   ExpirySchedule expiry;           // decides when to remove rows that are no longer updated
   Operations operations;           // collective operations, such as sums and barriers
-  BlockLoops blocks;               // loops over the parts of the data that the leader assigns
-  RestartableLoops loops;          // loops, such as over epochs, that a new process can resume
+  BlockLoops blocks;               // loops over the parts of the data that this worker is assigned
+  RestartableLoops loops;          // loops, as over epochs, that a restarted process can continue
   std::optional<StepLoops> steps;  // set by add_exact_steps()
 
  private:

@@ -91,7 +91,7 @@ struct SwizzleOptions {
   bool slows = true;
   bool half_opens = false;
   uint32_t kills = 0;  // how many; each hits a random node
-  // A killed node restarts after this time and up to `longest` more; 0: it stays away.
+  // A killed node restarts after this time plus a random delay of up to `longest`; 0: never.
   Duration back_after{};
   uint32_t store_away = 0;  // how many times, each for up to `longest`
 };

@@ -56,7 +56,7 @@ struct Link {
   uint32_t ended = 0;             // how many connections the sending end has ended itself
   bool open = false;              // the sending end has a connection
   bool connecting = false;        // a connection is being set up
-  bool dialled = false;           // the sending end has asked to connect; messages wait for that
+  bool dialled = false;           // the sending end has asked to connect; messages await `open`
   bool was_open = false;          // there has been a connection before
   bool is_half_open = false;      // the sending end has not noticed yet that its connection is gone
   std::vector<uint32_t> waiting;  // slots of messages that wait for the connection, in order

@@ -121,7 +121,7 @@ class World {
   // established) for every other node, and JobStarted, which starts its workers. The run ends when
   // all workers have returned. If `when_ready` is set, nodes first get Connected (all links are
   // up). They then get JobStarted only once all have reported with StateReady that their state
-  // machines for the model are ready.
+  // machines for the model's parameters (tables or replicas) are ready.
   void start_without_cluster(Membership membership, bool when_ready = false);
 
   // Starts each node with TimerFired{cluster, 0}, the start event of its cluster state machine, and
@@ -183,11 +183,11 @@ class World {
     // event was made; the event is outdated if the counter has changed since. Depending on the
     // event, the counter says how often a link has lost its messages in flight (Link::generation),
     // how often a node was suspended (Node::freeze_number), or how often a worker has waited
-    // (`turn_`).
+    // (Worker::turn_).
     uint32_t number = 0;
-    // A second counter of that kind: Node::generation for calls and timers, Node::incarnation for
-    // timers that survive a membership change, and for connections how many this end has closed
-    // itself (Link::ended).
+    // A second counter of that kind: Node::generation for calls and timers, and Node::incarnation
+    // for timers that survive a membership change. For events of a link it is Link::ended, the
+    // number of connections that one end of the link has closed itself.
     uint32_t age = 0;
     std::shared_ptr<const Outbox::Proposal> proposal = nullptr;  // ask_store: the new membership
     Generation generation;  // message: the version of the membership under which it was sent
@@ -196,7 +196,7 @@ class World {
     const char* why = "";  // peer_lost: the reason
     Bytes body;
     StreamHead stream;   // message: its sequence number and acknowledgement
-    MessageTrace trace;  // message: its time of sending and its cause, for profiling
+    MessageTrace trace;  // message, for profiling: when it was sent, and which call led to it
   };
 
   // Invariant: while the inbox is not empty and the node not frozen, a `loop` event is scheduled.
@@ -281,8 +281,8 @@ class World {
   void unwind_workers(const std::string& reason);
 
   // Connections and faults.
-  // Begins to connect. `has_listened` says that `to` is known to have listened before, so a refused
-  // connection counts as closed by it (Outbox::Dial).
+  // Begins to connect. `has_listened` says that `to` is known to have listened before. A refusal
+  // then shows that its process has ended, and is reported as a closed connection (Outbox::Dial).
   void dial(NodeId from, NodeId to, Instant at, bool has_listened = false);
   void connect(const Record& record);
   void peer_up(uint32_t slot);

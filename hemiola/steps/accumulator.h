@@ -48,7 +48,7 @@ class Accumulator {
   // Sets the node's sum to zero. It takes no time, because the next add() overwrites the memory.
   void clear();
   // Gives the memory back. It is for a job that takes no further exact steps, because its nodes
-  // train their own replicas from now on. The results stay readable, but may be zeroed.
+  // train their own replicas from now on. result() may still be read, but may hold zeros.
   void release_memory();
 
   // Whether any tensor that overlaps the chunk has a sum in this step, which requires that some

@@ -76,8 +76,8 @@ struct NextMicroBatch : StepCall {
 
 // Asks whether to add a micro-batch that the program has computed to this node's sum of gradients,
 // because another node may have computed the same one sooner. If the claim is accepted, the program
-// adds the gradient with NodeSteps::add(), before it lets its node act on any change of the set of
-// nodes. It then calls ReportMicroBatch.
+// adds the gradient with NodeSteps::add() and then calls ReportMicroBatch. It must not let its node
+// act on a change of the set of nodes between the claim and add().
 struct ClaimMicroBatch : StepCall {
   ClaimMicroBatch() : StepCall(Op::claim) {}
   Claim claim;  // in: the step and the micro-batch; out: whether it is accepted
@@ -90,8 +90,8 @@ struct ReportMicroBatch : StepCall {
   MicroBatchReport report;
 };
 
-// Reports that the program has come to a local step, and waits until the leader has decided this
-// node's share of it.
+// Reports that the program has come to a local step, and waits until the leader (the node that
+// coordinates the job) has decided this node's share of it.
 struct TakeShare : StepCall {
   TakeShare() : StepCall(Op::take_share) {}
   LocalStepBegun begun;  // has the step's number, and how many micro-batches it has

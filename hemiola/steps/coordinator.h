@@ -6,10 +6,10 @@
 //
 // A coordinator lives until the set of nodes changes, and knows nothing that the nodes could not
 // tell its successor. It begins by collecting from every node a *status*, which says how far the
-// node has come. If any has committed a step, then all have the summed gradients of that step, so
-// the others commit it too. Each node accumulates the gradients of its micro-batches in a local
-// sum. The micro-batches that the surviving nodes have added to these sums in the current ("open")
-// step stay valid, and only the rest is assigned again.
+// node has come. If any node has committed a step, then all nodes have the summed gradients of that
+// step, so the others commit it too. Each node accumulates the gradients of its micro-batches in a
+// local sum. The micro-batches that the surviving nodes have added to these sums in the current
+// ("open") step stay valid, and only the rest is assigned again.
 //
 // A job may instead take *local steps*, in which each node trains its own copy of the model. These
 // have no all-reduce and no commit, so the coordinator only passes their messages to a

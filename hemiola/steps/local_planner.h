@@ -1,4 +1,5 @@
-// Divides the micro-batches of local steps among nodes of unequal speed. It runs on the leader.
+// Divides the micro-batches of local steps among nodes of unequal speed. It runs on the leader, the
+// node that coordinates the job.
 //
 // In a *local step* (include/hemiola/exact_steps.h) a node trains its own copy of the model on its
 // *share*, a range of the step's micro-batches, and does not wait for the others. All nodes go

@@ -3,7 +3,7 @@
 //
 // Every program announces its arrival at each step and each collective operation, and waits for
 // permission to proceed. Its *position* is the number of steps and operations before that. Three
-// things are settled there:
+// things are settled at each position:
 //
 // - Programs that arrive at different positions would wait for each other forever, so that is an
 //   error.
@@ -30,8 +30,8 @@ namespace hemiola::steps {
 
 class Meeting {
  public:
-  // `names` gives, for each rank (position among the current nodes), the node's number in messages
-  // to the user.
+  // `names` is indexed by rank, a node's index among the current nodes. It holds the numbers by
+  // which warnings and error messages refer to the nodes.
   explicit Meeting(std::vector<NodeId> names);
 
   // Notes that the node has no model yet, and must receive the state of another.

@@ -64,7 +64,7 @@ struct MicroBatchesAdded {
 };
 
 // The leader plans each node's share of a local step in advance (local_planner.h). This says how
-// far it has come.
+// far ahead the leader has planned.
 struct LocalPlanning {
   uint64_t planned_steps = 0;  // all steps below this number are planned
   // The programs pause when they have done this many steps, to average their models. 0: never.
@@ -130,8 +130,9 @@ struct Assignment {
 
 // Kind::lease_returned, node -> leader, answers Kind::revoke_lease, a message without a body by
 // which the leader takes work back from a slow node. The node gives up the last `count`
-// micro-batches of its Assignment. It keeps the one before them, which it may have begun, and will
-// claim it. A node that has already sent its Claim does not answer.
+// micro-batches of its Assignment, of which `index` is the last. It keeps the one before them,
+// which it may have begun, and will claim it. A node that has already sent its Claim does not
+// answer.
 struct LeaseReturned {
   uint32_t count = 0;
 

@@ -4,6 +4,7 @@
 //
 // The *program* is the user's training loop. The *open* step is the current one, and a step is
 // *committed* when every node has its *result*, the sum of the gradients of all micro-batches.
+// The *leader* is the node that coordinates the job.
 //
 // Thread safety: it belongs to the thread of the node's event loop, with two exceptions that need
 // no lock, because the protocol makes the loop leave these parts alone meanwhile:

@@ -1,10 +1,11 @@
 // The options of the protocol for *exact steps* (state_machine.h). They are equal on all nodes.
 //
-// Exact steps are synchronous training steps. The leader assigns the micro-batches of a step to the
-// nodes. Each node adds their gradients to its own sum, and an all-reduce adds up these sums. By
-// default the sums are in fixed point, so that the result does not depend on who computed what. A
-// node needs the leader's permission to add a micro-batch, because a slow node's micro-batch may
-// also be given to a second node. A *lease* is that permission for several micro-batches at once.
+// Exact steps are synchronous training steps. The *leader*, the node that coordinates the job,
+// assigns the micro-batches of a step to the nodes. Each node adds their gradients to its own sum,
+// and an all-reduce adds up these sums. By default the sums are in fixed point, so that the result
+// does not depend on who computed what. A node needs the leader's permission to add a micro-batch,
+// because a slow node's micro-batch may also be given to a second node. A *lease* is that
+// permission for several micro-batches at once.
 //
 // The protocol also serves *local steps*, in which each node trains its own copy of the model. The
 // leader then only *plans* each step, that is, divides its micro-batches among the nodes.
@@ -38,9 +39,9 @@ struct Tuning {
   size_t state_chunk_bytes = size_t{256} << 10;  // in a message that copies the model to a node
   // How many messages of the all-reduce, or of a model transfer, may be in flight at once.
   uint32_t window = 32;
-  // The leader assigns a node as many micro-batches at once as take about this time multiplied by
-  // the number of nodes (scheduler.h). It thus makes about one assignment per this interval,
-  // however many nodes there are.
+  // The leader makes about one assignment per this interval, however many nodes there are. For
+  // that, each assignment has enough micro-batches to keep its node busy for about this time
+  // multiplied by the number of nodes (scheduler.h).
   Duration time_between_assignments = microseconds(300);
   Sabotage sabotage = Sabotage::none;
 };

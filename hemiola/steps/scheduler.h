@@ -107,8 +107,8 @@ class MicroBatchScheduler {
   const double seconds_per_assignment_;
   std::vector<Node> nodes_;
   uint64_t step_ = 0;
-  // By micro-batch: it has been claimed, or belongs to a task with a lease. Other claims are
-  // refused.
+  // By micro-batch: it has been claimed, or belongs to a task with a lease. Once this is set,
+  // claim() returns false for that micro-batch.
   std::vector<bool> accepted_;
   uint32_t unassigned_ = 0;  // the number of micro-batches in all shares
   double typical_ = 0;       // the latest Node::seconds of any node, for those without their own

@@ -55,16 +55,17 @@ namespace hemiola::steps {
 
 class StepStateMachine : public StateMachine {
  public:
-  // `steps` must outlive this. `self` is this node's rank, and `members` are the NodeIds by rank.
-  // `cluster` has callbacks into the state machine that manages the members. The node has one
-  // worker thread, which runs the program.
+  // `steps` must outlive this. `members` are the ids of the nodes, and `self` is this node's rank,
+  // its index in `members`. `cluster` has callbacks into the state machine that manages the
+  // members. The node has one worker thread, which runs the program.
   StepStateMachine(NodeSteps& steps, NodeId self, const std::vector<NodeId>& members,
                    ClusterLink cluster);
 
   void on(Event& event, Instant now, Outbox& out) override;
 
  private:
-  // Tells the leader how far this node had come when the generation began.
+  // Tells the leader this node's state at the start of the generation, such as its open step and
+  // the micro-batches that it has added.
   void send_status(Outbox& out);
   void on_message(const Envelope& message, Instant now, Outbox& out);
   void on_open_step(OpenStep open);
@@ -99,7 +100,7 @@ class StepStateMachine : public StateMachine {
   StepCall* call_ = nullptr;      // the call in which the program waits, if any
   bool has_arrived_ = false;      // the arrival was sent, and the program has not proceeded yet
   bool has_claimed_ = false;      // a claim was sent, and the program has no answer yet
-  bool has_begun_ = false;        // a local step's start was sent, and the program has no share yet
+  bool has_begun_ = false;        // the share of a local step was requested, and has not come yet
   MicroBatchesAdded unreported_;  // added under a lease; they are reported to the leader together
 
   // What the leader has sent, which is kept until the program takes it.

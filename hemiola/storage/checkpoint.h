@@ -3,8 +3,8 @@
 // *replicas*, the workers' own copies of it. A checkpoint consists of *shards*, which are files
 // with one node's share of the state, and a *manifest* that lists them. A node's *part* is its
 // shards with a partial manifest that lists only these. Training pauses while the state is copied
-// into a pool of buffers. A node whose state is larger than the pool waits for its disk until the
-// rest fits.
+// into a pool of buffers. If a node's state is larger than the pool, the pause lasts until enough
+// has been written to disk for the rest to fit.
 //
 // A checkpoint is taken at a point where no worker trains, usually between epochs:
 //
@@ -53,9 +53,9 @@ class Checkpoints {
   using OnSaved = std::function<void(const std::string& folder)>;
 
   // `about` holds the fields of the manifest that are the same in all checkpoints of the run.
-  // `data` describes the tables and the training data, and the names of rows to which it refers
-  // must outlive this object. `store` is the file system to write to. `elapsed` is the training
-  // time in seconds before the run was resumed.
+  // `data` describes the tables and the training data. It refers to the names of the tables' rows,
+  // which must outlive this object. `store` is the file system to write to. `elapsed` is the
+  // training time in seconds before the run was resumed.
   Checkpoints(CheckpointOptions options, Manifest about, JobData data, double elapsed, Log log,
               const FileStore& store = disk(), OnSaved on_saved = {});
   // Waits for the checkpoint that is being written.
@@ -76,8 +76,8 @@ class Checkpoints {
     const TableSet& tables;
     ReplicaSet* replicas = nullptr;  // whole copies of the model, if the job averages them
     uint64_t examples = 0;           // the number of examples in a pass over the data
-    // If it is set, all workers call it before the state is copied. It prepares the model for being
-    // saved, and may throw if the model is not finite.
+    // If it is set, all workers call it before the state is copied. It brings the model up to date
+    // for saving, for example by averaging the replicas, and may throw if the model is not finite.
     std::function<void()> gather;
     std::function<std::vector<EpochRecord>()> epochs;  // returns each epoch's times and metrics
     // How many rows of failed nodes have been recovered or lost so far. It is saved so that a
@@ -95,11 +95,11 @@ class Checkpoints {
   using Sum = WorkerSum;
   void at(const Point& point, WorkerPort& port, const Sum& sum);
   // A collective like at(), which copies the state into memory for later use as Point::held. A
-  // bitwise reproducible run keeps the start of each epoch in this way. Returns nothing if no
-  // consistent copy could be made.
+  // bitwise reproducible run keeps the state at the start of each epoch in this way. Returns
+  // nothing if no consistent copy could be made.
   std::optional<Contents> hold(const Point& point, WorkerPort& port, const Sum& sum);
   // A collective that waits for the checkpoint being written. Returns true on all workers if it has
-  // failed because a disk was full. `place` gives this node's rank and its workers.
+  // failed because a disk was full. `place` gives this node's rank and its number of workers.
   bool settle(const Place& place, WorkerPort& port, const Sum& sum);
   // On node 0: whether workers that have trained for `seconds` without interruption should pause
   // for a checkpoint. `elapsed` is the time since the run began.

@@ -75,9 +75,9 @@ class CheckpointReader {
   // It consists of named fields, and reading one that is missing throws Error. REQUIRES:
   // same_rows().
   std::unique_ptr<StateFields> kept(uint32_t node) const;
-  // The momentum with which the averaging scheme applied the replicas' mean change, or nothing if
-  // it had none. It has one float per parameter, table by table and row by row, with zeros for new
-  // rows.
+  // The momentum vector with which the averaging scheme applied the replicas' mean change, or
+  // nothing if it had none. It has one float per parameter, table by table and row by row, with
+  // zeros for new rows.
   std::vector<float> momentum() const;
 
   // The state that the user's program stored with the checkpoint, if any. Its bytes are

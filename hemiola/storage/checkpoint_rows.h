@@ -26,8 +26,8 @@ class CheckpointRows final : public RowSource {
 
   // `begun` has the sequence numbers of the checkpoints that this node began to write
   // (Checkpoints::begun()). `resumed` is the path of the checkpoint that the run has resumed from,
-  // or empty. `now` describes the tables of the running job. It refers to the names of their rows,
-  // such as words or user ids, which must outlive this object.
+  // or empty. `now` describes the tables of the running job. The row names that `now` refers to,
+  // such as words or user ids, must outlive this object.
   CheckpointRows(std::string folder, std::vector<uint32_t> begun, std::string resumed, JobData now,
                  Log log);
 

@@ -63,7 +63,7 @@ inline Manifest example_manifest() {
   return m;
 }
 
-// The declaration of such a table: its name, shape and optimiser.
+// The declaration of a TestTable: its name, shape and optimiser.
 inline TableSpec spec_of(const TestTable& table) {
   const auto values = static_cast<uint32_t>(table.rows[0].size());
   const auto rows = static_cast<uint32_t>(table.ids.empty() ? table.rows.size() : 0);

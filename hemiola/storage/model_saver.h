@@ -75,7 +75,8 @@ class ModelSaver {
   void finish(std::span<const double> sums);
 
   const std::string& folder() const { return folder_; }
-  // Size of all files except the manifest; 0 until it is written, or if another node failed.
+  // The size of all files except the manifest. It is 0 until finish() has published a manifest,
+  // which happens only on node 0, and only if saving has succeeded on all nodes.
   uint64_t bytes() const { return bytes_; }
 
  private:

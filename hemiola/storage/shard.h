@@ -4,7 +4,7 @@
 // groups called *partitions*. Each row is identified by a *key*.
 //
 // ShardContent describes the tensors of a file and streams their bytes directly from the tables or
-// replicas, so it keeps nothing for each row. ShardFile writes such a stream in the background.
+// replicas, so it needs no extra memory per row. ShardFile writes such a stream in the background.
 #pragma once
 
 #include <cstdint>
@@ -58,12 +58,12 @@ class ShardContent {
   //
   // Scalar fields of the scheme are stored in the file's metadata as "average.NAME".
   //
-  // If `alike` is set, all replicas have the same values, and workers other than the first store
+  // If `alike` is set, all replicas have the same values, and workers other than worker 0 store
   // only
   //
   //   state.W.TABLE     f32 [rows, state columns], if there are any
   //
-  // The mean is omitted if it equals the first worker's values.
+  // The mean is omitted if it equals the values of worker 0.
   ShardContent(const ReplicaSet& replicas, const std::function<void(StateFields&)>& keep,
                bool alike);
 
@@ -102,10 +102,10 @@ class ShardContent {
 };
 
 // tables_at_rest() returns the content of this node's shard of each table, or an empty list in all
-// workers but the node's first. Under the scheme `rotate`, partitions move to the node that needs
-// them next, so the function waits until none is in transit, and returns nullopt if that has not
-// happened after about a minute. All workers of the job call it. `port` is the calling worker's
-// interface to its node, and `sum` adds up a vector over all workers.
+// workers but the node's first. With the setting sync.scheme = "rotate", partitions move to the
+// node that needs them next, so the function waits until none is in transit, and returns nullopt if
+// that has not happened after about a minute. All workers of the job call it. `port` is the calling
+// worker's interface to its node, and `sum` adds up a vector over all workers.
 using WorkerSum = std::function<std::vector<double>(std::vector<double>)>;
 std::optional<std::vector<ShardContent>> tables_at_rest(const TableSet& tables, WorkerPort& port,
                                                         const WorkerSum& sum);

@@ -6,8 +6,8 @@
 // *partition* is a group of rows. In a *rotated* table, whole partitions move to the node that
 // needs them.
 //
-// The state machine empties the lists of changes in a call when it has dealt with them. If the set
-// of nodes changes first, the Client moves the remaining changes into the TableSet. That object
+// The state machine empties a call's lists of row updates when it has dealt with them. If the set
+// of nodes changes first, the Client moves the remaining updates into the TableSet. That object
 // holds the node's part of all tables and outlives the state machine, so no update is lost.
 #pragma once
 
@@ -60,13 +60,13 @@ struct FetchCall : TableCall {
   ReadKind kind = ReadKind::pull;
   std::vector<Key> keys;  // rows to cache, or partitions that must move to this node
   // Rows of this node that another node has *leased*, which means that it may change them without
-  // reporting each update. That node must give them back.
+  // reporting each update. These leases must end before the call is done.
   std::vector<Key> leased_out;
   // Fetches from other tables, which are not posted themselves. They are handled in the same event,
   // so that their requests to one node share a network message, and this call is done when all are.
   std::vector<FetchCall*> companions;
-  // The list of keys as the training code passed it, in which keys may repeat, or null. It serves
-  // only to measure which rows the workers wait for.
+  // The list of keys as the training code passed it, in which keys may repeat. It may be null, and
+  // serves only to measure which rows the workers wait for.
   const DistinctKeys* requested = nullptr;
 
   // Out, for each of `keys`: the row, and its slot (index) in the cache. The slot is *pinned*, that
@@ -81,7 +81,7 @@ struct FetchCall : TableCall {
 struct RemoteUpdates {
   std::vector<Key> keys;
   std::vector<float> values;
-  OptimizerStep step;  // the learning rate
+  OptimizerStep step;  // the learning rate with which the optimizer applies them
 };
 
 // The part of a push that concerns one table.

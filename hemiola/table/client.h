@@ -43,8 +43,8 @@ class Client final : public SampledRows {
  public:
   // `tables` is this node's memory of all tables, and `port` the worker's interface to its node.
   Client(TableSet& tables, WorkerPort& port);
-  // Waits for calls in flight. If the generation has ended, it stores the updates that it has not
-  // yet passed to the state machine in the TableSet.
+  // Waits for calls in flight. If the generation has ended, it leaves in the TableSet any updates
+  // that it has not yet passed to the state machine.
   ~Client() override;
   Client(const Client&) = delete;
   Client& operator=(const Client&) = delete;
@@ -97,7 +97,8 @@ class Client final : public SampledRows {
   // table's row locks.
   void rows(TableId table, std::span<const Key> keys, Access how, std::span<float*> out);
   float* row(TableId table, Key key, Access how = Access::write);
-  // Ends the validity of these pointers without a tick, so that the cached rows can be evicted.
+  // Invalidates the pointers from rows() and row() without a tick, so that the cached rows can be
+  // evicted.
   void release_rows();
   Latches& latches(TableId table);
   // The table as one array, if it is dense (its keys are 0 to n - 1), has no optimizer, and has
@@ -113,7 +114,7 @@ class Client final : public SampledRows {
     std::span<const Key> keys;
   };
   void intend(std::span<const Use> uses, Clock first, Clock last);
-  // The same for the present clock.
+  // The same for the current step only.
   void prefetch(TableId table, std::span<const Key> keys) {
     intend(table, keys, clock_, clock_ + 1);
   }
@@ -123,7 +124,7 @@ class Client final : public SampledRows {
   // the last call has returned, waits until it is this worker's turn at one of the partitions in
   // `wanted`, and returns that one.
   // REQUIRES: `wanted` is not empty, and a partition stays in it, in all later calls, until it has
-  // been returned. Between these calls the worker does not wait for other workers.
+  // been returned. Between these calls the worker must not wait for other workers.
   Key reserve_next(TableId table, std::span<const Key> wanted);
   // Releases the partition that reserve_next() has returned, if any, without taking another.
   void release_reservation(TableId table);
@@ -154,15 +155,15 @@ class Client final : public SampledRows {
 
   // Returns an increasing number that stands for all changes of this worker so far. Once
   // safe_point() has reached it, the changes are in the backups (duplicates of the rows on other
-  // nodes) and survive the failure of a node. With `wait`, secure() returns only then, and after a
-  // round trip to the node that has this node's backups. Without backups it returns 0. In *strict*
-  // tables, which make training bitwise reproducible, updates take effect only at the end of the
-  // step, so secure() first calls tick() if there are such updates.
+  // nodes) and survive the failure of a node. With `wait`, secure() blocks until then, and also
+  // until a round trip to the node that has this node's backups is complete. Without backups it
+  // returns 0. In *strict* tables, which make training bitwise reproducible, updates take effect
+  // only at the end of the step, so secure() first calls tick() if there are such updates.
   uint64_t secure(bool wait);
   uint64_t safe_point() const { return tables_.safe_point.load(std::memory_order_acquire); }
 
-  // Removes the rows of this node that, at this step of the job, have not been updated for
-  // GrowthLimits::expire_after steps (owner/row_expiry.h).
+  // Removes the rows of this node that have not been updated for GrowthLimits::expire_after steps
+  // (owner/row_expiry.h). `step` is the job's count of steps so far.
   // REQUIRES: the table has such a limit. All workers have passed a barrier, and none uses the
   // table before the next barrier, after which the cached copies of the removed rows are too stale
   // to be read.

@@ -38,7 +38,7 @@ enum class Section : uint16_t {
   pull,         // PullHead, keys
   push,         // PushHead, records
   unsubscribe,  // keys whose copies the sender has dropped
-  released,     // keys whose leases the sender has ended after a recall; their changes precede this
+  released,     // keys of recalled leases that the sender has ended, after sending its changes
   credit,       // nothing: the sender has ended a step, and can take more refreshed rows
 
   // From an owner
@@ -125,7 +125,7 @@ struct PushHead {
 
 struct PushStatus {
   uint64_t received = 0;  // the number of the receiver's last push that has reached the sender
-  uint64_t safe = 0;      // and its last one that all copies of the sender's partitions contain
+  uint64_t safe = 0;      // and its last one that is also in all backups of the sender's partitions
 };
 
 struct PartitionRequest {
@@ -154,7 +154,7 @@ struct CopyRecord {
   uint64_t version = 0;
   // Another copy of at least this version can be brought up to date by sending only changed rows.
   uint64_t base_version = 0;
-  uint64_t is_primary = 0;  // 1: its last changes were made on this node
+  uint64_t is_primary = 0;  // 1: the copy's last changes were made on the node that has it
 };
 
 // An entry of an inventory, which says what a node knows of a rotated partition.

@@ -69,7 +69,9 @@ struct NodeTable {
   std::vector<NodeId> owners;  // by partition: its current owner; not for rotated tables
   std::vector<std::unique_ptr<RowCache>> caches;
   std::unique_ptr<Latches> latches;  // spin locks for the rows
-  bool is_local = false;  // all rows are permanently here, so workers bypass the event loop
+  // Whether workers bypass the event loop, because this node is the only one and has all rows. It
+  // is false for a rotated table, and for a strict table with several workers.
+  bool is_local = false;
   // How often a row or a rotated partition has moved to this node in this generation.
   std::atomic<uint64_t> relocations{0};
 

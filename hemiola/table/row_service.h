@@ -64,7 +64,9 @@ class RowService final : public TableService {
 
   // This node numbers its messages of updates, and keeps them in a log in case they must be resent.
   // flushed() returns the latest number. is_delivered() says whether the messages up to such a
-  // number count as delivered, so that a worker's new clock may be announced to other nodes.
+  // number count as delivered, so that a worker's new clock may be announced to other nodes. In a
+  // small job it is enough that they were sent. In a large one, their receivers must have confirmed
+  // them (clock_tree.h).
   uint64_t flushed() const override { return table_.log.last_number(); }
   bool is_delivered(uint64_t flushed) const override;
   // A *commit* brings all updates so far into the backups. `hurry` says that a worker waits for it.

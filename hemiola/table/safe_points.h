@@ -32,9 +32,9 @@ class SafePoints {
   uint64_t add(bool waited_for);
   bool is_safe(uint64_t point) const { return point <= safe_; }
 
-  // A commit for which a worker waits also pings the node that has this node's backups, and cannot
-  // end before the answer (the *pong*), which shows that all earlier messages have arrived there.
-  // Call this for each such answer.
+  // A commit for which a worker waits also pings the node that keeps the backups of this node's
+  // rows, and cannot end before the answer (the *pong*), which shows that all earlier messages have
+  // arrived there. Call this for each such answer.
   void on_pong() { ++pongs_; }
   // Begins a commit if one is due. Call it before TableService::poll(), in which each table sends
   // its pending messages.

@@ -37,8 +37,8 @@ class TableService {
   // Called when all nodes have their partitions.
   virtual void start() = 0;
   virtual bool is_ready_for_workers() const = 0;
-  // The partitions that this node owns have all the backups (copies on other nodes) that they
-  // should have, and no others.
+  // The partitions that this node owns have exactly the backups (copies on other nodes) that they
+  // should have: none is missing, and none is superfluous.
   virtual bool is_replicated() const = 0;
   // Some partitions are not on the nodes that should own them (recovery/layout.h), and move there
   // in the next generation.
@@ -54,9 +54,10 @@ class TableService {
   // `at_barrier` says that the workers have reached this clock by meeting at a barrier.
   virtual void advance(Clock complete, bool at_barrier) = 0;
 
-  // These handle the requests (*calls*) of workers; see calls.h. fetch() reads rows, push() updates
-  // rows, and intend() announces rows that will be used soon. flush() passes on the changes that a
-  // worker has made directly through pointers to rows, which `uses` lists. A fetch may complete
+  // These handle the requests (*calls*) of workers; see calls.h. fetch() reads rows, and intend()
+  // announces rows that will be used soon. push() updates rows; `part` has those of the call's
+  // updates that are for this table. flush() passes on the changes that a worker has made directly
+  // through pointers to rows; `uses` lists the rows to which it held pointers. A fetch may complete
   // when FetchCall::missing, the count of what it still waits for, has become 0.
   virtual void fetch(FetchCall& call) = 0;
   virtual void push(const TableCall& call, TablePush& part) = 0;
@@ -72,7 +73,8 @@ class TableService {
   virtual std::optional<NodeId> backlog() const { return std::nullopt; }
 
   // Returns a number that stands for the updates flushed so far. is_delivered() says whether these
-  // updates have reached the other nodes. A worker's new clock is announced only once they have.
+  // updates have reached the owners of their rows, or are certain to arrive before any later
+  // announcement of a clock. A worker's new clock is announced only then.
   virtual uint64_t flushed() const = 0;
   virtual bool is_delivered(uint64_t flushed) const = 0;
 

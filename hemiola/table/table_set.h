@@ -60,8 +60,8 @@ class TableSet {
   ~TableSet();
 
   // Replaces the initial values of this node's rows and backups by those from `source`, such as a
-  // checkpoint. All nodes must call it, with the same rows, before their first state machine
-  // starts. It does not call RowSource::open().
+  // checkpoint. All nodes must call it, with sources of equal content, before their first state
+  // machine starts. It does not call RowSource::open().
   void load(RowSource& source);
   // REQUIRES: TableStateMachine::end_generation() was called for the last generation.
   void begin_generation(const Place& place, Roster roster);
@@ -111,7 +111,7 @@ class TableSet {
 
   // Any thread may call these.
   struct Memory {
-    uint64_t owned_bytes = 0;   // rows with their keys and their index
+    uint64_t owned_bytes = 0;   // rows, their keys (ids), and the hash index that finds them
     uint64_t backup_bytes = 0;  // the same for backups of other nodes' partitions
     uint64_t cache_bytes = 0;   // cached rows of other nodes
   };
@@ -147,8 +147,9 @@ class TableSet {
   // The clock (count of steps) of the slowest worker. This node's rows contain all updates of
   // earlier clocks.
   std::atomic<int32_t> slowest{0};
-  // Whether some partitions have copies on other nodes. Only then does Client::secure(), which
-  // makes a worker's updates survive the failure of its node, have something to wait for.
+  // Whether some partitions have backups on other nodes, or have yet to move to new owners. Only
+  // then does Client::secure(), which makes a worker's updates survive the failure of its node,
+  // have something to wait for.
   std::atomic<bool> has_backups{false};
   // Client::secure() returns increasing numbers. Once this has reached such a number, the changes
   // that the worker made before that call are in the backups.

@@ -53,8 +53,8 @@ struct FileCall : Call {
   Op op;
 };
 
-// Addresses any connected node. If the sender is still joining a running job, this means the leader
-// (the coordinating node), which accepts new nodes into the job.
+// A destination that stands for any connected node. If the sender is still joining a running job,
+// this means the leader (the coordinating node), which accepts new nodes into the job.
 inline constexpr NodeId kAnyNode{UINT32_MAX};
 
 // Sends a request and waits for the answer. The call fails if the other node leaves the job first,

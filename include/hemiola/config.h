@@ -35,7 +35,7 @@ struct Faults {
   // These are for real runs; Simulation has `speeds` and `kills`.
   uint32_t slow_node = 0;    // the node that is slowed down
   double slowdown = 1;       // each of its steps takes this many times as long
-  uint32_t killed_node = 0;  // the node whose first process gets SIGKILL
+  uint32_t killed_node = 0;  // the node that gets SIGKILL; not again after it has restarted
   double kill_after = 0;     // the seconds of training after which it is killed; 0: never
 };
 
@@ -126,8 +126,8 @@ struct Config {
   // For checkpoints that are kept elsewhere, such as in an object store. It copies the newest one
   // to this machine and returns its folder, which must be the same path on all nodes, or an empty
   // string if there is none. If the job has no other checkpoint, it resumes from the folder that
-  // this returns on node 0, also under `hemiola run`. Nodes that join a running job need not call
-  // it.
+  // this function returns on node 0. That also holds under `hemiola run`. Nodes that join a running
+  // job need not call the function.
   std::function<std::string()> fetch_checkpoint = {};
   bool writes_files = true;  // false: the run has no folder at all
   bool saves_model = true;   // whether Run::finish() saves the model's parameters

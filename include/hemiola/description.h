@@ -59,7 +59,7 @@ struct Description {
   // limit, so the progress display leaves it out.
   bool stops_early = false;
 
-  // If a run is stopped between two evaluations, this evaluates the model that it saves.
+  // Evaluates the saved model of a run that is stopped between two evaluations.
   std::optional<Evaluation> final_evaluation = {};
   // Called once on every node that resumes. `other_data` says that the training data differ from
   // those of the checkpoint. It may throw Error to refuse the checkpoint.

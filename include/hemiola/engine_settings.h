@@ -40,7 +40,7 @@ struct NamedSetting {
   std::string where;  // for error messages: "job.toml:12", "the command line"
 };
 
-// The properties of what is trained that decide which synchronisation schemes (sync.scheme) fit it.
+// Describes a model and its training. This decides which synchronisation schemes (sync.scheme) fit.
 struct Workload {
   std::string name = "this program";  // the subject of error messages
   bool can_average = true;            // the mean of two trained copies (replicas) is a useful model
@@ -48,8 +48,9 @@ struct Workload {
   // Each block (part) of the training data needs only a few partitions (groups) of the tables'
   // rows, as in matrix factorisation.
   bool has_partitions = false;
-  bool needs_exact_sums = false;  // no update may be lost or rounded, as for counts
-  bool replicas_fit = true;       // a node has the memory for whole replicas of the model
+  // No update may be lost or rounded, as in a topic model, whose parameters are counts.
+  bool needs_exact_sums = false;
+  bool replicas_fit = true;  // a node has the memory for whole replicas of the model
 };
 
 // A value type: a copy shares nothing with the original. All functions that check settings throw
@@ -62,7 +63,8 @@ class EngineSettings {
   ~EngineSettings();
 
   // Returns the complete settings for a user's program. If a key occurs twice, the later entry
-  // wins. Unknown keys and settings without effect are refused.
+  // wins. Unknown keys are refused. So is a setting that the other settings leave without effect,
+  // unless it only repeats the default.
   //
   // The default scheme is "shared" for one node, whose workers then update the same rows in memory.
   // For more nodes it is "ssp(3)": stale synchronous parallel, with rows that are at most 3 steps
@@ -95,8 +97,8 @@ class EngineSettings {
   std::string scheme() const;  // "ssp(3)"
   bool shares_memory() const;  // "shared": one node, whose workers update the same rows
   bool averages() const;       // workers average whole replicas instead of sharing tables
-  // "merge": each node trains one replica, and the nodes periodically combine their changes into
-  // one that lies between their sum and their mean.
+  // "merge": each node trains one replica, and the nodes periodically combine their changes. The
+  // combined change lies between the sum and the mean of the nodes' changes.
   bool merges() const;
   // "outer(H)" or "diloco": after every H local steps, an optimiser with momentum applies the
   // replicas' mean change.

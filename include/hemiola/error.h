@@ -23,7 +23,7 @@ namespace hemiola {
 enum class ErrorCode : uint8_t {
   invalid_input,  // a setting, a file or an API call is wrong, so a retry will not help
   incompatible,   // the checkpoint or saved model to resume from does not fit the job's model
-  interrupted,    // the job was asked to stop; what was done until then is saved
+  interrupted,    // the job was asked to stop; the model as trained until then is saved
   diverged,       // the loss or a parameter is not a finite number
   disk_full,      // results cannot be written; a later attempt may find room
   unavailable,    // something that the job needs does not answer; a later attempt may succeed

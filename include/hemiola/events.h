@@ -41,7 +41,8 @@ struct EpochRecord {
   uint32_t epoch = 0;  // counted from 1
   double seconds = 0;  // spent on training, without evaluation
   double elapsed = 0;  // seconds since training began, including evaluations
-  // The mean over the epoch's examples, each taken when it was trained on. 0 if there is no loss.
+  // The mean of the losses that the epoch's examples had when they were trained on. 0 if there is
+  // no loss.
   double loss = 0;
   uint64_t samples = 0;         // the number of examples trained on
   std::vector<Metric> metrics;  // empty if this epoch was not evaluated
@@ -52,10 +53,12 @@ struct EpochRecord {
 
 // The state of a run in the middle of an epoch.
 struct LiveState {
-  uint32_t epoch = 0;             // counted from 1
-  uint32_t epochs = 0;            // planned; 0 if the number is not known in advance
-  double epoch_share = 0;         // the finished fraction of this epoch
-  double loss = 0;                // the mean so far on the reporting worker; 0 if there is none
+  uint32_t epoch = 0;      // counted from 1
+  uint32_t epochs = 0;     // planned; 0 if the number is not known in advance
+  double epoch_share = 0;  // the finished fraction of this epoch
+  // The mean over the examples that the leader's first worker has processed in this epoch. In
+  // training with synchronous steps (exact_steps.h), the last step's loss. 0 if there is no loss.
+  double loss = 0;
   double samples_per_second = 0;  // of the whole job
   uint32_t nodes = 1;
   // The mean number of steps by which the parameters that workers have read were out of date.
@@ -242,8 +245,8 @@ class EventStream {
   // Whether a listener has use for a Progress event, and the last one is at least 200 ms old. This
   // costs one reading of the clock, so a training loop may ask after every step.
   bool wants_progress() const;
-  // Makes it want Progress events even without such a listener, because they also go into the
-  // measurements from which the performance report is made.
+  // After this call, wants_progress() no longer requires such a listener. The performance report
+  // needs this, because it is made partly from Progress events.
   void follow_progress() { follows_progress_ = true; }
 
  private:

@@ -32,8 +32,8 @@
 // The setting sync.scheme can instead select an *averaging scheme*, under which the workers train
 // their models separately and average them from time to time. Examples are "diloco" (local SGD with
 // an outer optimizer) and "gossip". The same loops then take *local steps*, which need no message
-// from other workers. A worker then updates its model with the gradient of its own micro-batches,
-// if it has had any, and the scheme averages the models between the steps:
+// from other workers. In such a step, a worker updates its model only with the gradient of its own
+// micro-batches (it may get none). The scheme averages the models between the steps:
 //
 //   for (uint64_t step : exact.steps(steps_per_epoch)) {
 //     for (uint32_t micro_batch : exact.micro_batches(32)) {
@@ -81,8 +81,9 @@ enum class SumPrecision : uint8_t {
 };
 
 // The part of a model that is averaged under an averaging scheme. The program trains in `values`,
-// and the engine averages them between steps. They need not start equal in all workers, unlike the
-// values given to Run::replica(), which declares such a model in a program without these loops.
+// and the engine averages them between steps. They need not start equal in all workers. A program
+// that does not use ExactSteps declares such a model with Run::replica(), whose values must start
+// equal.
 struct AveragedValues {
   std::span<float> values;
   // How many values at the end of `values` are not trained, such as the running variance of batch

@@ -45,9 +45,10 @@ struct LaunchOptions {
   std::string program;
 };
 
-// Runs one process per node until all have ended, restarts those that are lost, and returns the
-// job's exit code. The reasons for a failure are printed on standard error. No process, socket or
-// temporary folder is left behind. Throws Error. REQUIRES: this process has no other thread.
+// Runs one process per node until all have ended, restarts those that were killed or that the other
+// nodes have removed from the job, and returns the job's exit code. The reasons for a failure are
+// printed on standard error. No process, socket or temporary folder is left behind. Throws Error.
+// REQUIRES: this process has no other thread.
 int launch(const Config& config, const LaunchOptions& options);
 
 // The supervisor starts LaunchOptions::program with two subcommands that are not meant for users.

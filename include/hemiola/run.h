@@ -100,10 +100,11 @@ class Run {
   // must stay valid until finish().
   //
   // The schemes that average replicas, such as local SGD and gossip, work directly on this memory
-  // while the program is in a call to Hemiola. They then apply only to the replicas. The program's
-  // tables stay on the parameter server and use the scheme "async", in which workers do not wait
-  // for each other. The last `statistics` values are not trained (an example is the running
-  // variance of batch normalisation), and these schemes average them only in collective operations.
+  // while the program is in a call to Hemiola. If the program has replicas, such a scheme averages
+  // only those. The program's tables stay on the parameter server and use the scheme "async", in
+  // which workers do not wait for each other. The last `statistics` values are not trained (an
+  // example is the running variance of batch normalisation), and these schemes average them only in
+  // collective operations.
   //
   // The previous paragraph does not apply to the averaging scheme "merge". Under it, each node
   // trains one copy of all tables and replicas, and the nodes combine their changes.
@@ -147,9 +148,9 @@ class Run {
 
   // The calls of Table for several tables at once. Their requests to a node travel together, so a
   // pull waits for one round trip and not for one per table. No table may occur twice, and the
-  // results are in the order of the tables. If a part of a push is invalid, nothing is pushed.
-  // lookup() is like pull(), but never creates a row for an unknown key. prefetch() is a hint that
-  // the rows will be pulled in `steps` steps.
+  // results are in the order of the tables. If any element of `parts` is invalid, push() pushes
+  // nothing. lookup() is like pull(), but never creates a row for an unknown key. prefetch() is a
+  // hint that the rows will be pulled in `steps` steps.
   //
   //   const std::vector<Pulled> rows = run.pull({{users, user_ids}, {items, item_ids}});
   //   run.push({{users, user_ids, user_gradients}, {items, item_ids, item_gradients}});
@@ -160,9 +161,9 @@ class Run {
 
   // Loops in which a replacement or resumed process can continue at the current iteration.
 
-  // The numbers 0 to count - 1, or from the job's current epoch on. The end of an epoch is a
-  // collective operation: it reports the epoch, and writes a checkpoint if one is due. All workers
-  // may leave the loop together with `break`.
+  // Yields the epochs 0 to count - 1; a replacement or resumed process starts at the job's current
+  // epoch. The end of an epoch is a collective operation: it reports the epoch, and writes a
+  // checkpoint if one is due. All workers may leave the loop together with `break`.
   Loop<int> epochs(int count);
   // Makes a loop that does not use epochs() restartable. Register its counter with state(), and
   // call this first in every iteration. It takes a snapshot of the registered variables and sends
@@ -184,7 +185,7 @@ class Run {
   Loop<Examples> blocks(size_t count, size_t size, Purpose purpose = Purpose::training);
   // Calls `body` for this worker's share of the blocks that `plan` lists, with zero-copy access to
   // the rows. A change of the membership aborts `body` with an exception, which it must let
-  // propagate. Every block whose updates could still be lost in a node's failure is then repeated,
+  // propagate. Every block whose updates were not yet safe from a node's failure is then repeated,
   // possibly by another worker.
   //
   // To save time, an evaluate() or an end of the epoch that directly follows this call does not
@@ -257,7 +258,8 @@ class Run {
   // summary.json, and in a program without epochs() each call makes a record of its own.
   void log(const std::vector<Metric>& metrics);
   // Adds points to the learning curves in the run's report, and to nothing else. It may be called
-  // at any time, even in every step, and by any of the workers. Only the leader's values count.
+  // at any time, even in every step, and by any of the workers. Only the values of the worker for
+  // which is_leader() is true are plotted.
   void plot(const std::vector<Metric>& metrics);
   // The records so far, with that of the current epoch at the end.
   std::span<const EpochRecord> history() const;
@@ -307,7 +309,7 @@ struct Preparation {
   std::string resumed_from;             // the folder of the checkpoint; empty: none, or not known
   std::shared_ptr<FileExchange> files;  // copies files between nodes; null in a one-node job
   std::shared_ptr<EventStream> events;  // as Run::events()
-  bool first_node = true;               // whether this is node 0 at the start of the job
+  bool first_node = true;               // this is node 0, and not a process that joins later
   bool on_one_machine = false;  // the job has several nodes, and all of them run on this machine
   uint64_t memory_bytes = 0;    // that this node may use
 };

@@ -56,9 +56,9 @@ Init normal(double deviation);
 // All rows, one after the other. Every worker must give the same values.
 Init values(std::vector<float> row_after_row);
 
-// Sparse tables and tables with an optimizer need a scheme of the parameter-server kind, as the
-// default ones are, and not one that averages each worker's own copy (replica) of the model. They
-// cannot have partitions.
+// Sparse tables and tables with an optimizer cannot have partitions. They need a scheme of the
+// parameter-server kind, and not one that averages each worker's own copy (replica) of the model.
+// The default schemes are suitable.
 struct TableShape {
   // The keys are 0 to rows - 1. With 0 the table is sparse, and any 64-bit number is a key.
   uint64_t rows = 0;
@@ -96,8 +96,8 @@ struct TableShape {
   // A row that no push has changed for at least so many steps is removed, and its key starts
   // afresh. With 0 rows stay. The job's count of steps is that of its busiest worker. Rows are
   // removed only in collective operations, so an endless stream of data must be cut into a series
-  // of loops over blocks. If these loops are short, a row is gone after one and a half times this
-  // number of steps.
+  // of loops over blocks. If these loops are much shorter than `expire_after`, a row is gone at
+  // most about 1.5 * expire_after steps after its last push.
   uint64_t expire_after = 0;
 };
 
@@ -158,9 +158,9 @@ class Table {
   Pulled pull(const Keys& keys) const;
   // The same into the program's own array, which gets a row for each key, one after the other.
   void pull_into(const Keys& keys, std::span<float> rows) const;
-  // Like pull(), but it never makes a sparse table store a row, which pull() and prefetch() do
-  // under the schemes and placements in which a node keeps its copy of a row for later steps. It is
-  // meant for evaluation on unknown ids.
+  // Like pull(), but it never makes a sparse table store a row, so it is meant for evaluation on
+  // unknown ids. pull() and prefetch() do make it store rows under those schemes and placements in
+  // which a node keeps its copy of a row for later steps.
   Pulled lookup(const Keys& keys) const;
   // Adds `updates` to the rows, one row after the other. Keys may repeat. If the table has an
   // optimizer, `updates` are gradients of `dim` floats, and each row takes one step with the sum of

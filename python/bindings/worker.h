@@ -152,10 +152,10 @@ class PythonWorker {
   // with the others (Run::replica()). Its last `statistics` values are not trained, like the
   // running statistics of batch normalisation. Its memory is held until close().
   void replica(const std::string& name, nb::handle array, size_t statistics);
-  // Describes the array that the engine averages if a model that is declared with
-  // declare_exact_steps() is trained by model averaging instead. The result is for the field
-  // ExactModel::averaged. `array` and `statistics` are as for replica(). The two functions, which
-  // may be None, copy between the array and a model that is kept elsewhere, such as on a GPU.
+  // A model that is declared with declare_exact_steps() below may be trained by model averaging
+  // instead. This method describes the array that the engine then averages. The result is for the
+  // field ExactModel::averaged. `array` and `statistics` are as for replica(). The two functions,
+  // which may be None, copy between the array and a model that is kept elsewhere, such as on a GPU.
   AveragedValues averaged_values(nb::handle array, size_t statistics, nb::object copy_from_model,
                                  nb::object copy_to_model);
   // Declares a model that is trained in *exact steps*: synchronous steps whose result does not
@@ -207,7 +207,8 @@ class PythonWorker {
   // Runs a callback with the GIL, and keeps any Python exception for raise_callback_failure().
   template <class Callback>
   auto call_back(const Callback& callback);
-  // The engine copies and destroys its callbacks without the GIL, so they hold only a handle.
+  // The engine copies and destroys its callbacks without the GIL, so they refer to a Python object
+  // only by an nb::handle, which does not own it.
   nb::handle keep(nb::object object) { return kept_.emplace_back(std::move(object)); }
   void raise_callback_failure();
   void leave_all_loops();

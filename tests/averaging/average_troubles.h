@@ -13,9 +13,9 @@ namespace hemiola::averaging {
 // workers each, connected by one edge.
 std::vector<Edge> cliques_with_a_bridge(uint32_t size);
 
-// Returns a function for Trial::meddle, which may change the messages that a node sends, from the
-// given index on. It repeats some messages, at once or later, and adds truncated duplicates of
-// some.
+// Returns a function for Trial::meddle, which gets the list of a node's outgoing messages and may
+// change it from the given index on. The returned function repeats some messages, at once or later,
+// and adds truncated duplicates of some.
 std::function<void(std::vector<Outbox::Send>&, size_t)> doubling(uint64_t seed);
 
 // Adds faults to the trial that cut eight random network links between nodes early in the run, for

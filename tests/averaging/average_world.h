@@ -57,19 +57,19 @@ struct Trial {
   bool resumes_state = true;
 
   // If it is not 0, the replicas are borrowed, and each consists of this many arrays. run() throws
-  // if the engine writes to them while their worker computes. In about half of the steps they hold
-  // NaN during that time, which reveals a read.
+  // if the engine writes to them while their worker computes. In about half of the steps they are
+  // filled with NaN during that time, so that a read by the engine spoils the results.
   uint32_t borrowed_arrays = 0;
   // The number of values in a borrowed replica that are not trained, like the running statistics of
-  // batch normalisation. They follow the parameters in all vectors below.
+  // batch normalisation. They come after the parameters in all vectors below.
   uint32_t statistics = 0;
   // Sets a borrowed replica before the first mean, which for such replicas precedes all steps. If
   // this is empty, all are zeros, and the engine is told that they are equal.
   std::function<void(WorkerId, std::span<float>)> initialise;
-  // A worker that enters the first mean without a model of its own, as a new node does.
+  // A worker whose borrowed replica does not count in the first mean, as if it had just joined.
   WorkerId without_model = kNoWorker;
-  // Whether a borrowed replica is filled with NaN, and must not be written, also during the call by
-  // which the worker reports the end of this step to the engine.
+  // A worker reports the end of each step by a call to the engine. If this returns true, its
+  // borrowed replica is filled with NaN during that call, and the engine must not write to it.
   std::function<bool(WorkerId, uint32_t step)> is_hidden_in_call;
 
   // Changes the worker's replica in a step of the run. Empty: nothing changes.

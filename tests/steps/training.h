@@ -53,7 +53,7 @@ struct Observations {
   // The number of micro-batches that it has computed, and how many of these were not counted in
   // their step, for example because another node had computed them first.
   uint64_t computed = 0, rejected = 0;
-  uint32_t replayed_steps = 0;  // steps that it passed while its model was not up to date
+  uint32_t replayed_steps = 0;  // iterations of its loop of steps without an up-to-date model
   // The number of the step and the index of each micro-batch that it has computed in local steps.
   std::vector<std::pair<uint64_t, uint32_t>> trained_locally;
   double last_error = 0;  // of the model, in the last evaluation

@@ -25,8 +25,8 @@ namespace hemiola::swarm {
 // The result of a trial.
 struct Outcome {
   std::string wrong;  // the failed check; empty if all have passed
-  // The job did not finish, for a reason that is not a bug: all nodes that had its state were gone
-  // at once, or all that remained had been asked to leave.
+  // The job did not finish, for a reason that is not a bug: all nodes that had its model and
+  // training progress were gone at once, or all that remained had been asked to leave.
   bool lost = false;
   double first_loss = 0;   // of the first epoch
   double loss = 0;         // of the last epoch

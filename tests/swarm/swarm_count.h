@@ -28,7 +28,8 @@ class Ledger {
   void added(uint32_t life, Key row, Instant now) { cell(life, row).when.push_back(now); }
 
   // Whether a process is a member of the job (`here`), has failed (`gone`), or neither
-  // (`unheard_of`). This determines which of its updates a cell must contain.
+  // (`unheard_of`), for example because it has not joined yet. This determines which of its updates
+  // a cell must contain.
   enum class Presence : uint8_t {
     here,       // all its updates must be there
     gone,       // its updates before some time must be there

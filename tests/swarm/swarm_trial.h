@@ -61,7 +61,8 @@ struct Trial {
   std::optional<Instant> all_die;
   uint32_t throwing_node = 0;  // its workers throw an exception
   uint64_t throwing_step = 0;  // in this step; 0: never
-  // A lost node returns after a random delay of one to two times this. With 0 it never returns.
+  // A node that was killed, was removed from the job or has left is restarted after a random delay
+  // of one to two times this. With 0 it is never restarted.
   Duration back_after = seconds(1);
   Duration patience = seconds(90);  // after the last fault the job must end within this time
   // A deliberate defect in the protocol that manages the membership. Such defects show that the

@@ -31,8 +31,8 @@ struct Life {
   bool started = false;      // its workers have run
   Generation started_under;  // the latest generation in which its workers have run
   // The process has joined a running job and has not received the model yet. If the training code
-  // keeps the model in its own memory, the workers run before it arrives, so `started` does not
-  // imply having a model.
+  // keeps the model in its own memory, the workers run before the model arrives, so `started` does
+  // not imply having a model.
   bool awaits_model = false;
   bool over = false;              // the job has ended for it
   bool fenced = false;            // the others have expelled it while it was alive
@@ -83,8 +83,8 @@ class Watch {
   uint64_t views() const { return views_.size(); }  // the number of distinct memberships
   std::function<void(Life&)> on_over;               // called when the job ends for a process
   std::function<void()> on_membership;              // called before a new membership is checked
-  // Called at each notice of a process that has a membership, except for the end of the job. These
-  // notices mark the stages of a membership change.
+  // Called whenever heard() gets a Notice from a process that has a membership, unless the notice
+  // announces the end of the job. These notices mark the stages of a membership change.
   std::function<void()> on_motion;
 
   // Forgets the history, because all processes have failed and the job starts from scratch.

@@ -24,7 +24,8 @@ Key key_of(const TableSpec& spec, uint64_t number);
 // The rows with the numbers below `count`, as their owners have them. A row's owner is the node
 // that holds its authoritative value, and `nodes` has the tables of each node. A row that a sparse
 // table has not created has its initial value. Throws Violation, the exception for a failed check,
-// if a row has two owners, if a row of a dense table has none, or if there are other rows.
+// if a row has two owners, if a row of a dense table has none, or if a row is stored whose key
+// belongs to no number below `count`.
 // REQUIRES: nothing has changed since a barrier.
 std::vector<std::vector<float>> owned_rows(const std::vector<TableSet*>& nodes, TableId table,
                                            uint32_t count);

@@ -1,8 +1,8 @@
 // A checker for tests in the simulator. After every event, such as a message or a timer, it
 // inspects a table, which is a matrix of parameters whose rows are distributed over the nodes. At
 // most one node at a time may hold a row *exclusively*, that is, change it without telling others.
-// Cached copies may exist only as long as the table's placement (its policy for caching and moving
-// rows) allows.
+// At the end, a node may have only as many cached rows as the table's placement (its policy for
+// caching and moving rows) allows.
 #pragma once
 
 #include <cstdint>
@@ -21,9 +21,9 @@ class Watch {
   // Watches the rows that the test numbers 0 to `rows` - 1. numbered_rows.h gives their keys.
   Watch(TableId table, const TableSpec& spec, uint32_t rows);
 
-  // Throws Violation if two nodes hold a row exclusively. A node gets a row only in an event of
-  // its own, so only the node `active`, which has just had one, is inspected. Each call checks up
-  // to kRowsPerEvent rows.
+  // Throws Violation if two nodes hold a row exclusively. A node can gain a row only while it
+  // handles an event, so only the node `active`, which has just handled one, is inspected. Each
+  // call checks up to kRowsPerEvent rows.
   void after_event(const Nodes& nodes, NodeId active);
 
   // Checks that exactly one node holds each row exclusively. Call it when no message is in flight.

@@ -63,7 +63,7 @@ struct Count {
   int64_t in_call = 0;        // being added by a push that has not returned yet
   int64_t secured = 0;        // this much of `added` survives the failure of the worker's node
   int64_t may_lack = 0;       // this much of `added` may be missing, because a node has failed
-  std::vector<Instant> when;  // times of `added`, if Scenario::lag is set
+  std::vector<Instant> when;  // the time of each addition, if Scenario::lag is below its default
 };
 
 class SimulatedCluster {
@@ -82,8 +82,8 @@ class SimulatedCluster {
     Instant at;
     bool once_started = false;  // delay the failure until the workers have started
   };
-  // Runs one generation of all present nodes, with these failures. It ends at `end` even if the
-  // workers have not finished, and then the failed nodes are removed. Throws Violation.
+  // Runs one generation of the members and the leaving nodes, with these failures. It ends at `end`
+  // even if the workers have not finished, and then the failed nodes are removed. Throws Violation.
   Ending run_generation(sim::WorldOptions world, const std::vector<Kill>& kills, Instant end);
   // Runs a generation to its end, and a further one if the tables request it (RebalanceReady),
   // because partitions change owners only when a generation begins. Afterwards every partition is
@@ -112,7 +112,7 @@ class SimulatedCluster {
   // The number of members and leaving nodes.
   uint32_t parties() const { return static_cast<uint32_t>(members_.size() + leavers_.size()); }
   uint32_t generations() const { return generation_; }
-  uint64_t lost() const { return lost_; }    // rows that no node had, in total
+  uint64_t lost() const { return lost_; }    // rows recovered with possibly missing updates so far
   uint64_t reads() const { return reads_; }  // reads of rows that were checked
   // How much the protocol stores besides rows: the peak on any node, and what remained on all nodes
   // together at the end of the last generation.

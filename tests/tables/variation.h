@@ -37,8 +37,8 @@ struct Variation {
   std::string describe() const;
 };
 
-// Each test case of a sweep has different variations for the same seeds, so that more combinations
-// are tried.
+// The result depends on the name of the test case as well as on the seed, so that test cases that
+// use the same seeds try different combinations.
 Variation random_variation(uint64_t seed, std::string_view name_of_case);
 
 }  // namespace hemiola::oracle

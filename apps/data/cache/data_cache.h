@@ -91,7 +91,7 @@ class CachePeers {
 
 struct CacheOptions {
   std::string folder;    // holds all caches; empty disables caching
-  std::string settings;  // the parser's settings as text; each text has its own cache
+  std::string settings;  // the parser's settings as text; different settings get different caches
   uint64_t from_bytes = uint64_t{64} << 20;  // smaller data are parsed in every run
   uint64_t memory = 0;  // limit on the resident bytes of caches; 0 for no limit
   std::function<void(const std::string&)> say;  // receives progress messages; may be empty
@@ -153,10 +153,10 @@ uint64_t read_cached(const CacheOptions& options, const CacheSource& from, const
       [&](const Runner& counted) { read(set, counted); }, [&] { set = Set(); });
 }
 
-// Enforces `options.memory` for a mapped set with this many examples. Any thread calls the returned
-// function with the number of examples that it has just read, and the function releases the
-// resident pages whenever the limit may have been reached. The returned function is empty if there
-// is no limit.
+// Enforces `options.memory` for a mapped set with this many examples. Each thread that reads
+// examples calls the returned function with the number of examples that it has just read, and the
+// function releases the resident pages whenever the limit may have been reached. The returned
+// function is empty if there is no limit.
 std::function<void(uint64_t read)> memory_limit(const CacheOptions& options, VisitFields fields,
                                                 uint64_t examples);
 

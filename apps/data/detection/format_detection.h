@@ -38,12 +38,13 @@ DetectedFormat look_at(const std::string& path);
 // Detects the format from the first bytes of a file.
 DetectedFormat detect_text_format(std::string_view head);
 
-// Whether this column name, such as "quantity", suggests times or counts and thus not ratings.
+// Whether this column name, such as "quantity", suggests timestamps or counts, and thus not
+// ratings.
 bool names_no_ratings(const std::string& name);
 
-// Finds the columns of a file that the user has declared to hold ratings or, if `clicks` is set,
-// clicks. `asked` holds any columns that the user has named. `seen` is what look_at() has returned
-// for the file.
+// Finds the columns of a file when the user has said what the file holds: clicks if `clicks` is
+// set, and otherwise ratings. `asked` holds any columns that the user has named. `seen` is what
+// look_at() has returned for the file.
 DetectedFormat detect_ratings_format(const std::string& path, const DetectedFormat& seen,
                                      const ColumnNames& asked, bool clicks);
 

@@ -150,8 +150,8 @@ struct Wave {
 };
 
 // Parses the whole file and returns the number of lines. `parse(text, first, part)` fills a reused
-// Part from a chunk (`first`: the file's first one), and must not throw. `append(part)` gets the
-// parts in order, in the calling thread. Part is derived from PartLines.
+// Part from a chunk, and must not throw. `first` is true for the file's first chunk. `append(part)`
+// gets the parts in order, in the calling thread. Part is derived from PartLines.
 template <class Part, class Parse, class Append>
 uint64_t parse_lines(Chunks& file, const Runner& run, Parse&& parse, Append&& append,
                      SkippedLines* skipped = nullptr) {

@@ -7,7 +7,7 @@
 // (derivationally_related_form, also_see, verb_group) has both directions, so the reverse of a test
 // triple may be in the training set.
 //
-// WN18 selected its 40,943 synsets with the help of texts that are not available. Here the synsets
+// The selection of WN18's 40,943 synsets cannot be repeated from WordNet alone. Here the synsets
 // with the most triples are kept, and the seed breaks ties, which gives a similar graph. Satellite
 // adjectives (WordNet's near-synonyms of a main adjective) are left out, because WN18 has hardly
 // any, and so is similar_to, the relation that leads to them. WordNet's files have the format of

@@ -63,8 +63,8 @@ struct RatingsOptions {
   // infinite, so that it exceeds any value of the setting model.min_rating, the lowest rating that
   // counts as a click.
   bool clicks = false;
-  // For a file whose ratings a saved model is to predict: the ratings may be missing even if
-  // `columns` names their column. Their value is then infinite.
+  // For a file whose ratings a saved model is to predict: the file may lack the column of ratings
+  // even if `columns` names it. The ratings are then infinite.
   bool to_score = false;
 };
 

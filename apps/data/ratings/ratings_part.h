@@ -24,8 +24,8 @@ struct RatingsForm {
 
 // The result of parsing one chunk. The base class counts its lines and holds any parse error.
 struct RatingsPart : PartLines {
-  // The chunk's training and test ratings. The counts of users, items and skipped lines in it are
-  // not set.
+  // The chunk's training and test ratings. The counts of users, items and skipped lines in `split`
+  // are not set.
   RatingsSplit split;
   std::vector<int32_t> folds;  // up to kManyFolds distinct fold numbers, for an error message
 };

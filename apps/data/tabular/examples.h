@@ -18,7 +18,7 @@ struct ExamplesForm {
   std::string label;               // the name of the label's column
   std::string negative, positive;  // the two classes; empty if labels are numeric
 
-  // text() gives the form that is saved, and the constructor parses it.
+  // text() returns the text that is saved, and the constructor parses it.
   std::string text() const;
   explicit ExamplesForm(const std::string& text = "");
   // Returns -1 or +1, or NaN if the label is neither class.

@@ -38,8 +38,8 @@ struct TablePart : PartLines {
   // yet in TableForm::names.
   std::vector<size_t> new_at;
   std::vector<uint64_t> class_lines;  // the line, from 1, where each class first occurs
-  // By row: a hash of its text, which normally decides whether the example is held out for testing.
-  // Empty if no examples are held out.
+  // By row: a hash of its text, which decides whether the example is held out for testing, unless
+  // most lines occur more than once (TablePlan::lines_repeat). Empty if no examples are held out.
   std::vector<uint64_t> content;
 
   void clear() {

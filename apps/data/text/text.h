@@ -19,7 +19,7 @@ namespace hemiola {
 // A tokenised text, which takes 4 bytes per word. BigArray is similar to std::vector.
 struct Corpus {
   BigArray<uint32_t> tokens;         // word ids
-  BigArray<uint64_t> sentence_ends;  // offsets in `tokens`, ascending; the last is the end
+  BigArray<uint64_t> sentence_ends;  // offsets in `tokens`, ascending, up to tokens.size()
   Dictionary words;           // most frequent first; equally frequent ones in order of appearance
   BigArray<uint64_t> counts;  // by word id: how often it occurs
   uint64_t words_read = 0;    // including dropped ones
@@ -41,7 +41,7 @@ struct Corpus {
 
 enum class Spelling : uint8_t {
   as_is,
-  plain,  // ASCII letters in lower case, without leading and trailing punctuation
+  plain,  // converts ASCII letters to lower case, and strips punctuation from both ends
 };
 
 struct TextOptions {

@@ -30,7 +30,7 @@ class DenseConv : public DenseLayerOp {
 
   DenseLayer layer_;
   const DenseKernels& kernels_;
-  // The number of values that a filter reads, the number of filters, and the pixels of an image.
+  // The numbers of values that a filter reads, of filters, and of pixels in an input image.
   size_t inputs_, outputs_, pixels_;
   // A pixel's *patch* is the window that a filter covers there. at_* has the offset of each patch
   // within an image, and patch_* the offsets of the values within a patch. *_in_ is for the input,

@@ -53,14 +53,15 @@ class DenseLayerOp {
  public:
   virtual ~DenseLayerOp() = default;
 
-  // `weights` locates the layer's rows of parameters: one for each input, then the biases. `in` has
-  // around_of(layer) pixels of zeros.
+  // `weights` locates the layer's rows of parameters: one for each input, then the biases. The
+  // inputs of a convolution are the values of one patch of the image. `in` has around_of(layer)
+  // pixels of zeros.
   virtual void forward(const RowPlaces& weights, const DensePlanes& in, const DensePlanes& out,
                        size_t n) = 0;
 
   // After forward() with the same arguments. d_out is the gradient of `out`, without surrounding
-  // zeros, and is overwritten. d_in receives the gradient of `in`, unless it is null; gradient()
-  // then returns that of the weights, times `scale`.
+  // zeros, and is overwritten. Unless d_in is null, it receives the gradient of `in`. After the
+  // call, gradient() returns the gradient of the weights, times `scale`.
   virtual void backward(const RowPlaces& weights, const DensePlanes& in, const DensePlanes& out,
                         float* d_out, float* d_in, size_t n, float scale) = 0;
 

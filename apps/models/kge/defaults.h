@@ -50,7 +50,7 @@ class KgeDefaults {
   static bool covers(std::string_view key);
 
   // Completes `options`, and returns the values of the settings that were "auto". `resumed` has the
-  // settings of the run that is resumed, if any. Throws Error if one of them is invalid.
+  // settings of the run that is resumed, if any. Throws Error if a value taken from it is invalid.
   Values choose(const GraphSize& graph, const Values& resumed, KgeOptions& options) const;
 
  private:

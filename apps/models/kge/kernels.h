@@ -83,7 +83,7 @@ struct KgeKernels {
   // `q_square` and `squares` are the squared lengths of q and of the answers.
   void (*from_dots)(float* scores, size_t n, float q_square, const float* squares) = nullptr;
   // For l2: divides each w[j], the loss's derivative with respect to scores[j], by the distance
-  // -scores[j]. Returns the sum of w.
+  // -scores[j]. Returns the sum of the quotients.
   float (*by_distance)(float* w, const float* scores, size_t n) = nullptr;
 
   // The losses of one question. `positive` is the score of its true answer, and `scores` are those

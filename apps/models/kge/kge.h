@@ -13,7 +13,7 @@
 //   distmult  <h, r, t>             Yang et al., Embedding Entities and Relations (ICLR 2015)
 //   rescal    h' R t                Nickel et al., A Three-Way Model (ICML 2011)
 //   transe    -|h + r - t|          Bordes et al., Translating Embeddings (NIPS 2013)
-//   rotate    -|h o r - t|, |r| = 1 Sun et al., RotatE (ICLR 2019)
+//   rotate    -|h o r - t|          Sun et al., RotatE (ICLR 2019); each element of r has modulus 1
 //
 // The parameters are in two *tables* (matrices): table 0, "entities", and table 1, "relations". A
 // row holds an embedding, then the optimiser's state. Negatives are drawn uniformly from all
@@ -68,8 +68,8 @@ enum class KgeSharing : uint8_t {
   own      // a set for each question
 };
 
-// AdaGrad stores a sum of squared gradients for each `value`, or only their mean for each `row`.
-// The latter needs half the memory and traffic.
+// AdaGrad stores a sum of squared gradients for each `value`, or for each `row` only the mean of
+// these sums. The latter needs half the memory and traffic.
 enum class KgeState : uint8_t { value, row };
 
 struct KgeOptions {
@@ -118,7 +118,8 @@ class KgeTask : public Task {
   ~KgeTask() override;
 
   std::vector<TableSpec> tables() const override;
-  // What the rows of each table stand for, so that a resumed run can match them to new data.
+  // Which ranges of rows stand for entities, relations and inverse relations, so that a resumed run
+  // can match the rows to new data.
   std::vector<std::vector<RowKind>> row_kinds() const override;
   // The distributions from which negatives are drawn.
   std::vector<SamplerSpec> samplers() const override;

@@ -35,7 +35,7 @@ struct KnownTriples {
 
 // Reads the triples, with entities and relations given as the model's row numbers. `data` names the
 // data files, and `graph` is the embedding that was loaded from `model`. Throws Error if known.txt
-// does not fit the model.
+// is malformed or names a row that the model does not have.
 KnownTriples known_triples(const ModelReader& model, const DataOptions& data,
                            const SavedGraph& graph);
 

@@ -1,8 +1,7 @@
 // The SIMD kernels for knowledge-graph embeddings that score a whole batch of *questions*, such as
 // (head, relation, ?), against many entities (the *answers*) at once. A score is the dot product of
 // their vectors, or minus their distance. `q` holds the vectors of m questions and `e` those of n
-// answers, each of k floats, and each `ld` is the distance between two rows in floats. kernels.h
-// has the details.
+// answers, each of k floats, and each `ld` is a row stride in floats. kernels.h has the details.
 //
 // A *packed* matrix is stored as vertical strips (*panels*) of kPanel columns, each of which is
 // contiguous in memory. kWidth is the number of floats in a SIMD register, and Floats<W> is a

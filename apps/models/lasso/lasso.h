@@ -38,7 +38,8 @@ class LassoTask : public Task {
   std::vector<std::vector<RowKind>> row_kinds() const override {
     return {{{"feature", columns_.features()}, {"bias", 1}}};
   }
-  // Writes the text that is saved with the model: how the data's label and columns are read.
+  // Writes the text that is saved with the model: the names and kinds of the data's columns, and
+  // which column is the label, so that other files can be read in the same way.
   void known(const std::function<void(std::string_view)>& write) const override {
     write(data_.form);
   }
@@ -74,8 +75,8 @@ class LassoTask : public Task {
   // Returns the worker's residuals, updated to the current weights in the table. If `epoch` is a
   // new one, they are recomputed from scratch, so that rounding errors do not accumulate.
   Fit& fit_of(Parameters& params, std::optional<uint32_t> epoch) const;
-  // The best new value for a weight that is now `from`. It assumes that all workers together move
-  // the scores `caution` times as far as this worker does.
+  // The best new value for a weight that is now `from`. Workers change weights concurrently, so it
+  // assumes that all workers together move the scores `caution` times as far as this worker does.
   Move best_move(const Fit& fit, uint32_t feature, float from, double l1, double caution) const;
   // Runs coordinate descent on the weights of one block.
   void descend(Fit& fit, std::span<const Key> block, double l1, std::span<float> weights) const;

@@ -5,8 +5,8 @@
 //
 //   tokens  the topic of each token
 //   words   for each word, the number of its tokens in each topic
-//   rare    replaces "words" for a *rare* word, which has no more tokens than there are topics,
-//           with the list of its tokens' topics
+//   rare    for each *rare* word, the list of its tokens' topics, instead of a row in "words";
+//           a word is rare if it has no more tokens than there are topics
 //   totals  the number of all tokens in each topic
 //   priors  the Dirichlet priors, and the statistics from which they are learnt
 //
@@ -60,7 +60,7 @@ class LdaCounts {
   std::vector<float*> rows_of(std::span<const uint32_t> words, Access access);
   // counts() returns the number of the word's tokens in each topic. list() returns the topic of
   // each of its tokens, and is only for rare words. `row` is the word's row from rows_of(). The
-  // results are valid until the next call.
+  // results are valid until the next call of either function.
   std::span<const float> counts(uint32_t word, const float* row);
   std::span<const uint16_t> list(uint32_t word, const float* row);
   // Changes the topics of a rare word's tokens, starting at position `first` of its list. `from`

@@ -75,8 +75,8 @@ class LdaLayout {
   uint32_t words() const { return static_cast<uint32_t>(words_.size()); }
   const Word& word(uint32_t w) const { return words_[w]; }
   bool is_rare(uint32_t w) const { return words_[w].tokens <= topics_; }
-  // All words in a shuffled order, in which any range has both common and rare words but touches
-  // few rows of `rare`.
+  // All words in a shuffled order. A run of consecutive words in this order mixes common and rare
+  // words, but touches few rows of `rare`.
   std::span<const uint32_t> order() const { return order_; }
 
  private:

@@ -57,10 +57,10 @@ class LdaTask final : public Task {
   void run_hook(const Hook& hook, Parameters& params) const override;
 
   // The metrics are `perplexity` and its logarithm `log_loss` (shares.h), on held-out documents if
-  // there are any, and `miscounted`, which is the number of tokens by which the words' topic counts
-  // disagree with the corpus and with the total count of each topic. An evaluation is divided into
-  // parts that workers compute separately. Each part adds metric_sums() statistics to `sums`, and
-  // metrics() gets their totals.
+  // there are any, and `miscounted`. A word's counts should add up to its number of tokens, and a
+  // topic's counts to its stored total; `miscounted` is the sum of the absolute differences. An
+  // evaluation is divided into parts that workers compute separately. Each part adds metric_sums()
+  // statistics to `sums`, and metrics() gets their totals.
   uint32_t evaluation_parts() const override { return kParts; }
   size_t metric_sums() const override { return 3; }
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;

@@ -34,7 +34,7 @@ class LdaEvidence {
   explicit LdaEvidence(const LdaPriors& priors);
 
   void add_document(std::span<const uint16_t> topics);  // the topic of each of its tokens
-  // `count` is the number of tokens of this word in this token's topic, including the token itself.
+  // Adds one token. `count` is the number of tokens with its word and its topic, including itself.
   void add_token(float count) {
     const auto n = static_cast<size_t>(count);
     words_ += n < per_token_.size() ? per_token_[n] : most_ / count;

@@ -1,16 +1,17 @@
 // Collapsed Gibbs sampling (Griffiths and Steyvers, "Finding scientific topics", PNAS 2004) for the
-// topic model LDA, on some documents, word by word. A token is one occurrence of a word. Let
-// document[k], word[k] and total[k] count the other tokens with topic k in its document, of its
-// word, and in the corpus, and let `words` be the size of the vocabulary. alpha and beta are the
-// Dirichlet priors. Topic k then has the unnormalised probability
+// topic model LDA. An LdaSampler covers a range of documents, and samples their tokens grouped by
+// word. A token is one occurrence of a word. Let document[k], word[k] and total[k] count the other
+// tokens with topic k in its document, of its word, and in the corpus, and let `words` be the size
+// of the vocabulary. alpha and beta are the Dirichlet priors. Topic k then has the unnormalised
+// probability
 //
 //   (document[k] + alpha[k]) * (word[k] + beta) / (total[k] + words * beta).
 //
-// Two samplers draw from exactly this distribution. `dense` sums up all topics. `sparse` splits
-// (word[k] + beta) into its two terms, and sums up the first only over the topics that the word
-// has, as do Yao et al., "Efficient Methods for Topic Model Inference on Streaming Document
-// Collections" (KDD 2009). It draws from the term with beta by rejection sampling, and proposes as
-// if every topic had the smallest total[k].
+// Two samplers draw from exactly this distribution. `dense` sums up this expression over all
+// topics. `sparse` splits (word[k] + beta) into its two terms, and sums up the first only over the
+// topics that the word has, as do Yao et al., "Efficient Methods for Topic Model Inference on
+// Streaming Document Collections" (KDD 2009). It draws from the term with beta by rejection
+// sampling, and proposes as if every topic had the smallest total[k].
 #pragma once
 
 #include <cstdint>
@@ -74,8 +75,8 @@ class LdaSampler {
   // Adds `by` to the topic's counts for the document, the word and the corpus.
   void count(float* document, uint32_t topic, float by);
   void weigh_all();  // sets weight_[k] = (word_[k] + beta) * per_token_[k] for all k
-  // These draw a token's new topic. draw_dense() returns `old`, the previous topic, if the draw
-  // yields none.
+  // These draw a token's new topic. draw_dense() returns `old`, the previous topic, if rounding
+  // leaves the draw without a result.
   uint32_t draw_dense(const float* document, uint32_t old);
   uint32_t draw_sparse(LdaToken token);
   uint32_t propose(LdaToken token);  // draws k in proportion to document[k] + alpha[k]

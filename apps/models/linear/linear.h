@@ -58,7 +58,8 @@ class LinearTask : public WeightsTask {
   // How nodes combine their updates under the synchronisation scheme `merge`, a variant of local
   // SGD that combines (merges) frequently used rows more often than others.
   MergePlan merge_plan() const override;
-  // Writes the text that predictions need in order to read their input like the training data.
+  // Writes a description of the training data's format. It is saved with the model, so that the
+  // input for predictions can be read in the same way.
   void known(const std::function<void(std::string_view)>& write) const override {
     write(data_.form);
   }
@@ -94,9 +95,10 @@ class LinearTask : public WeightsTask {
   std::vector<uint32_t> examples_of(uint32_t block, uint32_t epoch) const;
   double train_batches(std::span<const uint32_t> examples, const LinearStep& step,
                        Parameters& params) const;
-  // Trains on the first `count` examples of `batch` and returns their loss; the others are only
-  // prefetched. numbers(i) gives the indices in `rows` of the features of example i. `latches` are
-  // the locks of the rows, and `pass` computes the score and the update of one example.
+  // Trains on the first `count` examples of `batch` and returns their loss. The later examples are
+  // there only so that their data can be prefetched. numbers(i) gives the indices in `rows` of the
+  // features of example i. `latches` are the locks of the rows, and `pass` computes the score and
+  // the update of one example.
   template <class Numbers>
   double train_batch(std::span<const uint32_t> batch, size_t count, const LinearPass::Rows& rows,
                      Numbers numbers, Latches& latches, LinearPass& pass) const;

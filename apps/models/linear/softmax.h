@@ -56,7 +56,7 @@ struct SoftmaxQuality {
 class SoftmaxTask : public WeightsTask {
  public:
   // REQUIRES: the examples outlive the task, and options.schedule.epochs is set. Throws Error if
-  // the labels are not classes.
+  // the training set has fewer than 2 or more than 4096 different labels.
   SoftmaxTask(ExampleRows train, ExampleRows test, const LinearOptions& options);
   SoftmaxTask(const WeightedExamples& data, const LinearOptions& options)
       : SoftmaxTask(ExampleRows(data.train, data.weight), ExampleRows(data.test), options) {}
@@ -87,8 +87,9 @@ class SoftmaxTask : public WeightsTask {
  private:
   struct Feature {
     float per_size = 1;  // 1 / d, where d is the root mean square of its centred values
-    // The L2 penalty is divided among the examples that have the feature. This is the factor of one
-    // example's share, for values that are divided by d.
+    // The L2 penalty is divided among the examples that have the feature. This is its coefficient
+    // for one example, when the feature's values are divided by d:
+    // 1 / (uses * d^2 * c * mean_weight_).
     float penalty = 0;
     float uses = 0;  // the number of training examples that have it
   };

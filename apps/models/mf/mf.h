@@ -4,8 +4,8 @@
 //
 // The parameters are one table (a matrix whose rows may be spread over the nodes), "factors", with
 // a row for each user and then one for each item. A row has the factors, the bias, and with AdaGrad
-// the sum of its squared gradients (simd.cc cites the paper). `mean` and `unit` normalise the
-// ratings (MfScale).
+// one sum of squared gradients for the whole row (simd.cc cites the paper). `mean` and `unit`
+// normalise the ratings (MfScale).
 //
 // The ratings are divided into a grid of blocks, called the *cut* (cut.h). A block has the ratings
 // of one group of users for one group of items. Training reaches a block's rows in one of three
@@ -74,9 +74,9 @@ struct MfData {
   std::vector<UserItem> known = {};  // further pairs that count as already rated
 };
 
-// Under the scheme `rotate`, the partitions of the larger side (users or items) stay on their nodes
-// and those of the other side move. Returns whether the items are the side that stays; usually the
-// users are.
+// Under the scheme `rotate`, the partitions of the side with more rows (users or items) stay on
+// their nodes and those of the other side move. Returns whether the items are the side that stays;
+// usually the users are.
 bool items_stay(const MfData& data, const MfOptions& options);
 // The numbers of groups of users and of items.
 std::pair<uint32_t, uint32_t> groups_for(const MfData& data, const MfOptions& options);
@@ -95,7 +95,8 @@ class MfTask : public Task {
   MfTask(const MfData& data, const MfOptions& options);
 
   std::vector<TableSpec> tables() const override;
-  // What the rows stand for, so that a resumed run can match them if the data have grown.
+  // What the rows stand for, so that a resumed run can match them to the saved rows if the data
+  // have grown.
   std::vector<std::vector<RowKind>> row_kinds() const override {
     return {{{"user", users_}, {"item", items_}}};
   }
@@ -117,8 +118,8 @@ class MfTask : public Task {
   // The loss of always predicting the mean rating.
   double baseline_loss() const override;
   // How the nodes' changes are combined under the scheme `merge`, a variant of local SGD: as their
-  // mean, or with AdaGrad as a sum that is scaled down for each row. The rate counts twice because
-  // two rows move each prediction, and 1 is AdaGrad's epsilon.
+  // mean, or with AdaGrad as a sum that is scaled down for each row. The learning rate is doubled
+  // here because two rows move each prediction, and 1 is AdaGrad's epsilon.
   MergePlan merge_plan() const override {
     if (options_.optimizer != Optimizer::adagrad) return {};
     return {MergePlan::Rule::adagrad, 2 * options_.rate, 1};
@@ -148,8 +149,8 @@ class MfTask : public Task {
   MfGroup user_group(uint32_t group) const { return user_group(group, cut_.user_groups()); }
   MfGroup item_group(uint32_t group, uint32_t groups) const;
   MfGroup item_group(uint32_t group) const { return item_group(group, cut_.item_groups()); }
-  // This, train_rotating() and train_fetched() train a block in the three ways described at the
-  // top.
+  // train_direct(), train_rotating() and train_fetched() train a block in the three ways described
+  // at the top.
   double train_direct(uint32_t block, const MfStep& step, Parameters::Direct rows,
                       Parameters& params) const;
   bool rotates() const { return options_.parallelism.rotating_nodes > 1; }

@@ -37,8 +37,9 @@ struct WordQuestions {
 class WordEvaluation {
  public:
   // `table` is the matrix of parameters with the vectors: `words` rows of `dim` floats. Only words
-  // with an index below `analogy_words` can be answers, and analogies with other words are left
-  // out. Throws Error if `questions` has an index that is not below `words`.
+  // with an index below `analogy_words` can be answers, and an analogy is left out unless all four
+  // of its words have such an index. Throws Error if `questions` has an index that is not below
+  // `words`.
   WordEvaluation(const WordQuestions& questions, TableId table, uint32_t dim, uint32_t words,
                  uint32_t analogy_words, const Word2VecKernels& kernels);
 

@@ -1,7 +1,8 @@
 // One worker's word2vec training on one block, which is a contiguous part of the text. A block is
-// trained in *steps*, each of which covers a range of consecutive centre words. The embeddings are
-// the *rows* of two tables, the input and the output embeddings, and may be stored on other nodes.
-// The worker therefore requests rows and negative samples several steps ahead.
+// trained in *steps*, each of which covers a range of consecutive centre words. The *neighbours* of
+// a centre word are the context words in its window. The embeddings are the *rows* of two tables,
+// the input and the output embeddings, and may be stored on other nodes. The worker therefore
+// requests rows and negative samples several steps ahead.
 #pragma once
 
 #include <deque>

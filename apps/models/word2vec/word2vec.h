@@ -2,9 +2,10 @@
 //
 // Two tables (matrices of parameters), "input" (TableId 0), whose rows are the resulting vectors,
 // and "output" (TableId 1), have a row for each word. For a *centre word* and another word within a
-// window around it in the text, a step increases the dot product of the input row of one and the
+// window around it in the text, training increases the dot product of the input row of one and the
 // output row of the other. It decreases the products with the output rows of a few words drawn at
-// random, which are called *negatives*.
+// random, which are called *negatives*. A *step* trains on one batch of consecutive words of the
+// text.
 //
 // Source: Mikolov, Sutskever, Chen, Corrado, Dean: "Distributed Representations of Words and
 // Phrases and their Compositionality", NIPS 2013, sections 2.2 (negative sampling) and 2.3
@@ -92,12 +93,12 @@ class Word2VecTask : public Task {
   // of words. Throws Error if it is no longer finite.
   LossSum train(const Work& work, Parameters& params) const override;
 
-  // An evaluation is divided into parts, which are distributed among the workers. Each part adds to
-  // metric_sums() sums, from which metrics() computes the results. The metrics analogy, semantic
-  // and syntactic are the shares of correct answers among all, the semantic and the syntactic
-  // analogies. Each data set of word similarities has one metric: the rank correlation between its
-  // scores and the similarities of the vectors. held_out_loss is the training loss on held-out
-  // sentences. Metrics without questions or sentences are left out.
+  // An evaluation is divided into parts, which are distributed among the workers. Each part adds
+  // its results to `sums`, which has metric_sums() elements, and metrics() gets the totals over all
+  // parts. The metrics analogy, semantic and syntactic are the shares of correct answers among all,
+  // the semantic and the syntactic analogies. Each data set of word similarities has one metric:
+  // the rank correlation between its scores and the similarities of the vectors. held_out_loss is
+  // the training loss on held-out sentences. Metrics without questions or sentences are left out.
   uint32_t evaluation_parts() const override {
     return evaluation_.parts() + (held_out_ ? held_out_->parts() : 0);
   }

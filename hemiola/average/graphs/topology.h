@@ -50,7 +50,8 @@ std::vector<Edge> parse_edges(std::string_view text, std::string_view name);
 
 // The graph of one round, of n workers. It is connected, except under one-peer, where only the
 // union of the rounds' graphs is. The graphs for random and expander are built in random_regular.h.
-// Throws Error if the edges of a file do not fit n workers or leave one out. REQUIRES: n > 0.
+// Throws Error if the edges of a file name a worker above n - 1, or do not connect all workers.
+// REQUIRES: n > 0.
 Graph graph_of(const Topology& topology, uint32_t n, uint64_t round, uint64_t seed);
 
 // After how many rounds the graphs repeat: ceil(log2 n) for one-peer, and 1 for all others.

@@ -103,8 +103,9 @@ class GroupController {
     uint32_t other_size = 0;
     std::vector<WorkerId> other_owners;  // its members that each hold a slice of its mean
     size_t left = 0;  // members that have not sent `done` or, once closed, `ended`
-    // Whether the other group's controller has sent `done` or `close`, and whether it has sent
-    // `ended`.
+    // The controller that accepted the trade sends `done` and `ended` for its whole group, and the
+    // one that proposed it sends `close`. These say whether the other group's controller has sent
+    // `done` or `close`, and whether it has sent `ended`.
     bool other_ready = false, other_ended = false;
   };
   // The result of a round. Each of the `owners` holds one slice of it.
@@ -155,7 +156,7 @@ class GroupController {
   // Tracks which members have averaged together, to detect subsets of the group that never average
   // with each other.
   GroupMeetings meetings_;
-  uint32_t pass_ = 0;  // the latest pass; members that were idle in an earlier one work again
+  uint32_t pass_ = 0;  // the latest pass; only members that are idle in this pass count as idle
   uint32_t round_ = 0;
   uint32_t rounds_ = 0;  // the number of rounds since the last trade
   uint32_t proposals_ = 0;

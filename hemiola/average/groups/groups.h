@@ -56,7 +56,7 @@ class GroupRounds final : public Strategy {
   void all_idle() override { ++pass_; }  // all workers of the job are idle; a new pass begins
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
   void on_timer(uint64_t tag, Instant now, Outbox& out) override;
-  // Whether nothing that this idle worker or its group has begun is still in flight.
+  // Whether all rounds and trades that this idle worker or its group has begun have ended.
   bool exchanges_complete(WorkerId worker) const override {
     return local_worker(worker).member.exchanges_complete();
   }
@@ -90,7 +90,8 @@ class GroupRounds final : public Strategy {
   void control(LocalWorker& s);
   void handle(LocalWorker& s, const GroupMessage& message, Instant now, Outbox& out);
   void handle_in_plan(LocalWorker& s, const GroupMessage& message, Instant now, Outbox& out);
-  // Does what a controller's last event has made due: sets a timer, reports speeds, or regroups.
+  // Called after a controller has handled an event. Sets a timer, reports speeds or regroups, if
+  // any of these is due.
   void after_control(LocalWorker& s, Instant now, Outbox& out);
   void report(LocalWorker& s, Instant now);  // sends its members' step times to worker 0
   void on_speeds(const GroupMessage& message);

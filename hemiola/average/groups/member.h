@@ -38,8 +38,9 @@ namespace hemiola {
 class GroupMember {
  public:
   // A member numbers its reports to the controller (report_ready()) with a *sequence number*. This
-  // special value of it marks a member whose values are overwritten by the mean, to which it has
-  // not contributed. That is a deliberate defect, which a test enables to show that it is detected.
+  // special sequence number marks a member whose values are overwritten by the mean, to which it
+  // has not contributed. That is a deliberate defect, which a test enables to show that it is
+  // detected.
   static constexpr uint32_t kTakesAll = UINT32_MAX;
 
   // `replica_group` gives access to the workers' copies of the model. `sender` sends messages, and
@@ -49,10 +50,10 @@ class GroupMember {
               std::shared_ptr<const GroupPlan> plan, LinkBasis* basis);
 
   // Reports to the controller that the worker has finished a step, or, if `idle` is set, all its
-  // work in the pass over the data that has the number `pass`.
+  // steps in the pass over the data that has the number `pass`.
   void report_ready(bool idle, uint32_t pass);
   // Joins its group in the next plan and repeats its last report to the new controller.
-  // REQUIRES: nothing is in flight.
+  // REQUIRES: no round or trade is in progress.
   void enter(std::shared_ptr<const GroupPlan> plan);
   // Throws std::runtime_error for an invalid message. REQUIRES: the message was sent under this
   // member's current plan.
@@ -100,7 +101,7 @@ class GroupMember {
     std::vector<std::deque<Bytes>> parts;
     std::vector<WorkerId> overwritten;  // the members that are marked with kTakesAll
     // Only in a trade:
-    double weight = 0;      // of the other group's mean: its fraction of both groups' members
+    double weight = 0;      // of the other group's mean: that group's size / the sum of both sizes
     bool is_lower = false;  // this group has the lower number
   };
 

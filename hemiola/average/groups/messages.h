@@ -9,8 +9,8 @@
 // according to the workers' speeds.
 //
 // Values travel in *chunks* of bounded size. The range of values that is cut into chunks is called
-// a *segment*. Within a group it is a block, and between two groups it is the overlap of a block of
-// each.
+// a *segment*. Within a group it is a block, and between two groups it is the range in which a
+// block of one group overlaps a block of the other.
 #pragma once
 
 #include <span>
@@ -48,9 +48,11 @@ enum class GroupWork : uint32_t {
 //   chunk_taken   to the owner, in a trade: the member has added the delta
 //
 // Between the controllers of two groups:
-//   propose, accept      offer or accept a trade; the group's size and the owners of its blocks
+//   propose, accept      offer or accept a trade; the sending group's size and owners of blocks
 //   busy                 the proposal is declined
-//   done, close, ended   as above, for a whole group
+//   done                 to the proposing group: all members of the other have added their deltas
+//   close                from the proposing group: the members of both groups have done so
+//   ended                to the proposing group: all members of the other have seen `close`
 //
 // Between controllers and worker 0:
 //   speeds        to worker 0: the step time of each member

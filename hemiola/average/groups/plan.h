@@ -51,7 +51,7 @@ struct Regrouping {
   std::string reason;
 };
 
-// A new plan must be this much faster to be worth the change.
+// A new plan must be faster by at least this factor to be worth the change.
 inline constexpr double kWorthRegrouping = 1.1;
 // Returns a new plan if grouping workers by speed is worthwhile, and the reason in either case. A
 // step time of 0 means that it has not been measured yet.

@@ -50,7 +50,8 @@ class DelayHistogram {
 
   uint64_t count() const;
   double mean() const;  // 0 if empty, as is quantile()
-  // The delay that this share of all steps does not exceed, rounded up to the end of its bucket.
+  // The quantile of the delays, rounded up to the end of its bucket. A `share` of 0.5 gives the
+  // median.
   uint64_t quantile(double share) const;
   uint64_t max() const { return quantile(1); }
 

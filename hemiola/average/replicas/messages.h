@@ -85,7 +85,7 @@ struct ChunkHead {
   uint32_t lane = 0;   // distinguishes concurrent all-reduces
   uint32_t round = 0;  // numbers the successive all-reduces of a lane
   uint32_t chunk = 0;
-  uint32_t worker = 0;  // the sender, under the scheme DiLoCo, where each worker sends a part
+  uint32_t worker = 0;  // the sender under DiLoCo, where each worker sends its own contribution
   double weight = 0;    // of the node in chunk_part, and of all nodes together in chunk_mean
 };
 

@@ -9,7 +9,7 @@
 //   groups          small groups average when enough members are ready; pairs of groups average too
 //   outer           local SGD in which a second (outer) optimiser applies the workers' mean change
 //   diloco          like outer, but nobody waits for slow workers or for the exchange
-//   merge           local SGD in which nodes combine changes to often used parameters more often
+//   merge           local SGD in which frequently used parameters are synchronised more often
 #pragma once
 
 #include <algorithm>

@@ -86,8 +86,8 @@ class ReplicaLayout {
 struct BorrowedMemory {
   std::vector<std::span<float>> parameters;  // the rows of its replica
   // Values that are not trained, such as the running variance of batch normalisation. They are
-  // averaged only when all workers compute their exact mean. The scheme's other exchanges leave
-  // them out, because compression or momentum could make them invalid.
+  // averaged only when the exact mean of all replicas is computed. The scheme's other exchanges
+  // leave them out, because compression or momentum could make them invalid.
   std::vector<std::span<float>> statistics;
 };
 
@@ -99,8 +99,8 @@ class Replica {
     float scale = 1, own = 0;
   };
 
-  // `floating` means that exchanges may change values() while the worker computes. The worker's
-  // changes are then added to the values instead of replacing them.
+  // `floating` means that the worker's changes are added to values() instead of replacing them.
+  // Exchanges may then change values() while the worker computes.
   Replica(const ReplicaLayout& layout, bool floating);
   // It does not touch `memory` until start_from_rows().
   Replica(BorrowedMemory memory, bool floating);
@@ -109,7 +109,7 @@ class Replica {
   std::span<float> values() { return values_; }
   std::span<const std::span<float>> statistics() const { return borrowed_.statistics; }
 
-  // Sets values() to the rows, and forgets what exchanges have added to them.
+  // Copies the rows into values(), which discards what exchanges have added to the values.
   void start_from_rows();
   bool has_started() const { return has_started_; }
   // Declares that values() are of no use until the next start_from_rows().
@@ -128,7 +128,7 @@ class Replica {
   void rescale_values(const Chunking& chunking, std::span<const Blend> blends);
 
  private:
-  // `contiguous` are the rows if they have the layout of the values, and otherwise nullptr.
+  // `contiguous` points to the rows if they have the layout of the values. Otherwise it is nullptr.
   void allocate_values(size_t count, float* contiguous, bool floating);
   // `to` is values() or `base_`.
   void write_blend(const Chunking& chunking, std::span<const Blend> blends, float* to);

@@ -17,8 +17,9 @@ struct AverageRule {
     local,      // the same after every `every` steps; for every = 0 see merges()
     outer,      // like local, but a second (outer) optimiser applies the mean change
     diloco,     // like outer, but nobody waits for a slow worker or for the exchange
-    groups,     // a group of `members` workers takes its mean when `enough` of them are ready;
-                // groups average with each other asynchronously (Yan and Shao 2015)
+    groups,     // in a group of `members` workers, those that have finished a step (are *ready*)
+                // average once there are `enough` of them; the groups average with each other
+                // asynchronously (Yan and Shao 2015)
     gossip,     // two workers average when a step ends (AD-PSGD, Lian et al. 2018)
     pushsum,    // each worker sends fractions of its parameters and of a normalising scalar to
                 // its neighbours in a directed graph of the workers (SGP, Assran et al. 2019)

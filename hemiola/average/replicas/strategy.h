@@ -104,7 +104,7 @@ class ReplicaGroup {
     StepCall* step = nullptr;
     IdleCall* idle = nullptr;
     MeanCall* mean = nullptr;
-    bool is_collected = false;    // the values have the changes of the step in `step`
+    bool is_collected = false;    // the values include the changes of the step just finished
     bool idle_announced = false;  // other nodes know that it is idle
     uint32_t changes = 0;         // exchanges since the worker was released
     Instant since;                // when the current call was posted
@@ -117,8 +117,8 @@ class ReplicaGroup {
   const State& state(WorkerId worker) const { return states_[worker.value - local_[0].value]; }
 
   // Sets the worker's model (its rows) to values() / mass; see Strategy::masses(). If the mass is
-  // below 1, the missing share is taken from the worker's previous model instead, because the
-  // division would amplify its steps.
+  // below 1, the model instead becomes values() + (1 - mass) * the previous model, because the
+  // division would amplify the worker's steps.
   void update_rows(WorkerId worker, std::span<const double> masses);
   // Computes the same model as update_rows(), but stores it in the values, whose mass is then 1.
   void fold_in_masses(WorkerId worker, std::span<const double> masses);
@@ -163,8 +163,8 @@ class Strategy {
   // of the job are idle and have completed their own exchanges.
   virtual bool all_exchanges_complete() const { return true; }
   // Each node announces when its workers are idle. Returns whether every node must receive these
-  // announcements directly from their senders, because only that shows that all earlier messages
-  // of a sender have arrived. Otherwise node 0 collects them.
+  // announcements directly from their senders. Only a direct announcement shows that all earlier
+  // messages of its sender have arrived. If this returns false, node 0 collects the announcements.
   virtual bool needs_idle_from_each_node() const { return true; }
   // Under push-sum, a gossip scheme in which workers send shares of their values one way, each
   // chunk has a scalar weight, its *mass*. The worker's model is its values divided by the mass of

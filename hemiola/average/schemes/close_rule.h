@@ -15,8 +15,9 @@
 // Singh, Li, arXiv 2102.06280, 2021). Each worker has its own TreeRule and knows only when its own
 // edges were last used. It sends the message `subtree_used` to its parent when all edges of its
 // subtree have been used in the cycle. The root then sends the message `cycle` down the tree to
-// begin the next cycle. That cycle starts with the round after the last of those uses. Until then
-// no unused edge is left, so no round of the new cycle can close prematurely.
+// begin the next cycle. That cycle starts with the round after the last of those uses. Until
+// `cycle` reaches a worker, all its tree edges still count as used, so it cannot close a round of
+// the new cycle prematurely.
 #pragma once
 
 #include <cstdint>
@@ -71,7 +72,7 @@ class TreeRule {
     size_t at = 0;              // the index of `other` among the graph's neighbours
     bool up = false;            // whether `other` is this worker's parent
     uint32_t used_before = 0;   // the round after its last use; 0: never used
-    uint32_t whole_before = 0;  // if `other` is a child: the same for all edges of its subtree
+    uint32_t whole_before = 0;  // if `other` is a child: the largest used_before in its subtree
     bool whole = false;         // all edges of that subtree were used in this cycle
   };
 

@@ -89,7 +89,7 @@ class Diloco final : public Strategy {
     uint64_t steps = 0;            // since its last contribution
     uint64_t examples = 0;         // that have gone into its current change
     bool has_contributed = false;  // to the open round
-    // By chunk: the message with its last contribution, until it has applied that chunk's mean.
+    // By chunk: the message of its last contribution. It is kept until the worker applies the mean.
     std::vector<Bytes> parts;
     std::vector<uint32_t> next_part;  // by owner: the first chunk that has not been sent
     std::vector<uint32_t> unapplied;  // chunks whose mean has arrived

@@ -48,9 +48,9 @@ class Gossip final : public Strategy {
   // `replica_group` holds the copies of the model that this node's workers train.
   explicit Gossip(ReplicaGroup& replica_group);
 
-  // A worker may train in memory that is separate from the values that are exchanged. This says
-  // whether its latest changes must be copied into those values before stepped(), which is so only
-  // for a step after which it proposes. It answers proposals with the values last copied.
+  // Whether the worker's latest changes must be copied into its values before stepped(), since it
+  // may train in separate memory. That is needed only for a step after which it proposes. It
+  // answers proposals with the values last copied.
   bool needs_values(WorkerId worker) const override;
   // Called when the worker has finished a step.
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
@@ -87,7 +87,8 @@ class Gossip final : public Strategy {
     bool awaits_answer = false;               // it has proposed that exchange
     std::optional<WorkerId> was_busy;         // the partner that last declined
     uint32_t mixes = 0;                       // exchanges since the worker began its current step
-    // These are used only with sabotage(): unanswered proposals, and what the last answer added.
+    // These are used only with sabotage(): unanswered proposals, and what the last answer added to
+    // the first chunk of the worker's values.
     std::vector<PeerMessage> held;
     std::vector<float> last_change;
   };

@@ -17,9 +17,10 @@
 // - A difference d that decodes to q is applied as `scale` times q, where `scale` is the ratio of
 //   dot products d.q / q.q. This moves the copy towards the values under any codec, biased or not.
 // - The `share` s is the fraction of |d|^2 that the message removes. A mix is weighted by s^2,
-//   using the smaller s of the two directions; see agreement(). With a larger weight, values that
-//   arrive late are exchanged repeatedly and overshoot. For example, with the weight s, six fully
-//   connected workers diverge if the codec sends only the largest tenth of the differences.
+//   using the smaller s of the two directions; see agreement(). With a larger weight, changes that
+//   the codec delivers late are exchanged repeatedly and overshoot. For example, with the weight s,
+//   six fully connected workers diverge if the codec sends only the largest tenth of the
+//   differences.
 #pragma once
 
 #include <algorithm>

@@ -1,6 +1,7 @@
-// Computes the exact mean of the replicas of all workers of a job, where each replica consists of
-// arrays that belong to the user's training program (replicas/replica.h). A replica's *rows* are
-// these arrays, and its *values* are the same parameters as one flat vector for the all-reduce.
+// Computes the exact mean of the *replicas* (copies of the model) of all workers of a job, where
+// each replica consists of arrays that belong to the user's training program (replicas/replica.h).
+// A replica's *rows* are these arrays, and its *values* are the same parameters as one flat vector
+// for the all-reduce.
 //
 // The program evaluates and saves the model in its own arrays, so the mean replaces the replicas,
 // and training continues from it. With one worker in a node, the all-reduce runs directly on that
@@ -40,8 +41,9 @@ class MeanInPlace {
     return lane == kLaneOfMean || lane == kLaneOfStatistics || lane == kLaneOfOuterMomentum;
   }
 
-  // Both return true once the mean is in the rows of all parts. `are_equal` says that the rows of
-  // all workers of the job are equal already. The messages to send are appended to `out`.
+  // begin() and on_message() return true once the mean is in the rows of each replica in `parts`.
+  // `are_equal` says that the rows of all workers of the job are equal already. The messages to
+  // send are appended to `out`.
   bool begin(std::vector<Part> parts, bool are_equal, Outbox& out);
   bool on_message(uint32_t lane, const Envelope& message, Outbox& out);
   // Call this when the set of nodes changes. A mean that has begun will not be completed.

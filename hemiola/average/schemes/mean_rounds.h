@@ -8,8 +8,8 @@
 //
 // outer(H) treats the mean change since the last round as a gradient for Nesterov momentum
 // (Douillard et al., DiLoCo, 2023). With an outer learning rate of 1 and no momentum it equals
-// local(H). With a codec, the nodes average the changes since the last round rather than the
-// parameters themselves under all three schemes.
+// local(H). With a codec, all three schemes average the changes since the last round rather than
+// the parameters themselves.
 #pragma once
 
 #include <string>

@@ -16,9 +16,9 @@
 //   sqrt(S + dS), because AdaGrad's first step is as long for a tiny gradient as for a large one.
 //   If the caller provides the curvature (the second derivative of an epoch's loss), that replaces
 //   dS in the numerator of c.
-// - short_sum: for embeddings without such sums. A row's changes add up while the Euclidean norm of
-//   their sum is small compared with that of a typical embedding. A larger sum is clipped, but not
-//   below the largest norm of one node's change.
+// - short_sum: for embeddings without AdaGrad's S. A row's changes add up while the Euclidean norm
+//   of their sum is small compared with that of a typical embedding. A larger sum is clipped, but
+//   not below the largest norm of one node's change.
 #pragma once
 
 #include <span>

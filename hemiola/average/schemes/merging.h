@@ -18,9 +18,9 @@
 // the *mean*, which is its copy of the model as of the last round (ReplicaSet::mean()), and
 // continues training from the result. The mean thus stays bitwise equal on all nodes.
 //
-// AdaGrad's steps shrink with the square root of time, so for a model that is trained with AdaGrad
-// the interval between rounds grows at that rate: half of the first pass's rounds fall in its first
-// quarter, and the second pass has 0.4 times as many rounds.
+// AdaGrad's step sizes shrink with the square root of time, so for a model that is trained with
+// AdaGrad the interval between rounds grows at that rate: half of the first pass's rounds fall in
+// its first quarter, and the second pass has 0.4 times as many rounds.
 //
 // If all predictions are too high, each node lowers them through small changes to many rows, and
 // the sum of these changes would overshoot more in every round. A linear model prevents this by
@@ -60,12 +60,13 @@ class Merging final : public Strategy {
   bool has_merged() const override { return open_ == 0; }
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
   bool all_exchanges_complete() const override { return open_ == 0 && !wanted(); }
-  // False: it is enough that node 0 collects the announcements that nodes are idle.
+  // Returns false: a node whose workers are idle need only tell node 0, and not every other node.
   bool needs_idle_from_each_node() const override { return false; }
   // Whom the worker waits for, as a text such as "node 3".
   std::string waits_for(WorkerId worker) const override;
-  // Called before the set of nodes changes. It collects this node's unmerged changes, because
-  // training then continues from the average of the nodes' models.
+  // Called before the set of nodes changes. Training then continues from the average of the nodes'
+  // models, so this transfers the node's unmerged changes to Replica::values(), the vector that is
+  // averaged.
   void prepare_handover() override {
     replica_group_.replica(replica_group_.local()[0]).collect_changes();
   }
@@ -103,7 +104,8 @@ class Merging final : public Strategy {
   size_t bytes_of(const ChunkHead& head) const;
   BasedRows rows_of(const Slice& slice) const;  // the slice's rows in the replica and in the mean
 
-  // Whether another node has begun the round. Its changes to our first chunk have then arrived.
+  // Whether another node has begun the round. Its changes to the first chunk that is assigned to
+  // this node have then arrived.
   bool wanted() const { return parts_.contains({round_, replica_group_.place().self.value}); }
   // Chooses the rows and the quota of the next round.
   void plan_round();
@@ -131,8 +133,9 @@ class Merging final : public Strategy {
   // The rows to merge in every round, in every second, in every fourth, and so on. The last list
   // has all rows.
   std::vector<List> lists_;
-  // The list of round kLast. All nodes know when that round begins without being sent a chunk, so a
-  // small model can be a single chunk, which one node merges.
+  // The list of round kLast. Other rounds need a chunk for each node, because its arrival tells the
+  // node that the round has begun. Every node begins this round by itself, so a small model can be
+  // a single chunk, which one node merges.
   List last_;
   uint32_t round_ = kLast;  // the one that is under way, or the next
   uint32_t open_ = 0;       // its chunks that are not merged yet

@@ -77,8 +77,7 @@ class NeighbourRounds final : public Strategy {
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
   void became_idle(WorkerId worker, Instant now, Outbox& out) override;
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
-  // For an idle worker: whether all workers have finished the rounds before the one that it was in
-  // when it became idle.
+  // For a worker that became idle in round r: whether all workers have finished all rounds < r.
   bool exchanges_complete(WorkerId worker) const override;
   // Whether no worker of this node is in a round. An idle worker may have joined a round of the
   // next pass, which must end before it computes.
@@ -101,8 +100,8 @@ class NeighbourRounds final : public Strategy {
  private:
   static constexpr size_t kRecent = 8;  // how many rounds recent() keeps
 
-  // An upper bound on how many rounds another worker can be ahead: a cycle needs every worker, and
-  // at most two cycles have open rounds.
+  // An upper bound on how many rounds another worker can be ahead: every worker takes part in at
+  // least one round of each cycle, and at most two cycles have open rounds.
   uint32_t furthest() const { return 4 * replica_group_.size() + 64; }
 
   // The messages received from a neighbour for one round.
@@ -113,7 +112,7 @@ class NeighbourRounds final : public Strategy {
     WorkerId id;
     float weight = 0;                      // of the edge
     std::map<uint32_t, PeerRound> rounds;  // for the current and later rounds
-    bool sent = false;                     // this worker has begun to send in this round
+    bool sent = false;                     // the worker has begun to send it `mix` in this round
   };
   // A worker of this node. All rounds before `closed` are closed. Invariant: closed <= round,
   // except until advance() runs and while the worker finishes a round in which it takes part.

@@ -28,11 +28,11 @@
 // the latest for which it has received a message, and keeps the same bound on the delay. The others
 // therefore neither run out of mass nor wait for it for ever.
 //
-// No deadlock. Let s be the earliest step for whose message somebody waits. Workers that still
-// compute wait for nothing earlier, so they will push s. Let R be the idle workers that have not
-// pushed s. If the message must come from R, an edge leaves R in the graph of step s. As many edges
-// enter R as leave it, so a worker in R receives a message of step s from outside. It then pushes s
-// too, since it waits for nothing earlier. R thus shrinks until the message is sent.
+// No deadlock. Let s be the earliest step such that somebody waits for a message of step s. Workers
+// that still compute wait for nothing earlier, so they will push s. Let R be the idle workers that
+// have not pushed s. If the message must come from R, an edge leaves R in the graph of step s. As
+// many edges enter R as leave it, so a worker in R receives a message of step s from outside. It
+// then pushes s too, since it waits for nothing earlier. R thus shrinks until the message is sent.
 //
 // Termination. If a message makes an idle worker push, the worker acknowledges it only after its
 // own pushes have been acknowledged (Dijkstra, Scholten: Termination Detection for Diffusing
@@ -40,9 +40,9 @@
 //
 // Compression. With a codec (lossy compression), both ends of a link keep an approximate copy c of
 // the sender's model x / w (link_copies.h), and the sender transmits the difference x / w - c. If
-// the codec has conveyed the fraction f of that difference, let m be f^2 times the usual share of
-// the mass. Mass m and values m * c then move to the receiver. Both sums are preserved, and the
-// codec's error stays with the sender.
+// the encoded chunk removes the fraction f of the squared norm of that difference, let m be f^2
+// times the usual share of the mass. Mass m and values m * c then move to the receiver. Both sums
+// are preserved, and the codec's error stays with the sender.
 #pragma once
 
 #include <map>
@@ -88,7 +88,7 @@ class PushSum final : public Strategy {
   // The number of steps for which the worker has begun to push.
   uint32_t steps(WorkerId worker) const { return member(worker).steps; }
 
-  // The header of a chunk of a push. Its acknowledgement consists of this header alone.
+  // The header of a chunk of a push. The reply to a chunk consists of such a header alone.
   struct Pushed {
     WorkerId from, to;
     uint32_t step = 0;

@@ -38,8 +38,8 @@ class Reduction {
  public:
   static constexpr size_t kChunk = Chunking{}.values;  // floats
   static constexpr size_t kAheadBytes = 256 << 10;     // the window, which holds at least one chunk
-  // A vector is short if a node sends at most kShort floats of it to all others together; with a
-  // codec, if it has at most kShortEncoded floats.
+  // A vector is short if sending it whole to all other nodes takes at most kShort floats in total;
+  // with a codec, if it has at most kShortEncoded floats.
   static constexpr size_t kShort = 24 << 10;
   static constexpr size_t kShortEncoded = 2 << 10;
 
@@ -73,9 +73,9 @@ class Reduction {
   void state(StateFields& fields);
 
   // Called when no further round follows. Adds the residuals of a biased codec, which are the
-  // errors that it has not sent yet, to `sum`, which is laid out like the values. The residuals
-  // that come from encoding means, and not parts, are multiplied by the sum of the weights. The
-  // messages of an incomplete round count as not sent. Returns false if there is no biased codec.
+  // errors that it has not sent yet, to `sum`, which is laid out like the values. The residual of a
+  // mean is multiplied by the sum of the weights; that of a part is added as it is. The messages of
+  // an incomplete round count as not sent. Returns false if there is no biased codec.
   bool drain_residual(std::span<float> sum);
 
   uint32_t round() const { return round_; }  // the current one, or the next
@@ -119,8 +119,8 @@ class Reduction {
 
   const Place place_;
   const uint32_t lane_;
-  // How many nodes own a block. Normally all do. In a large job, only the first ones do if the
-  // blocks would otherwise be tiny, except in kLaneOfRounds.
+  // How many nodes own a block. Normally all do. If that would make the blocks of a large job tiny,
+  // only the first nodes own one. In kLaneOfRounds, all nodes always do.
   const uint32_t owners_;
   const bool is_short_;
   const size_t ahead_;  // the window, in chunks

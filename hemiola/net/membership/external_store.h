@@ -43,8 +43,8 @@ struct ExternalStorePlace {
   uint64_t instance = 0;    // distinguishes the successive processes of one node
 };
 
-// A membership expires this long after its last process has failed. This is shorter than the time
-// for which a new node waits to join.
+// A membership expires this long after its last process has failed. This is shorter than the
+// default timeout for a node to join (cluster.join_timeout_s).
 inline constexpr int kMembershipLeaseSeconds = 40;
 
 // Throws Error if the settings for etcd contradict each other or one of its TLS files cannot be

@@ -11,16 +11,16 @@
 // process reads, but a write that is based on an outdated read fails.
 //
 // A file begins with the duration of its lease, after which the value expires. The lease runs from
-// its modification time. Readers compare that time with the one that the file system gives to a
-// file of their own, so on NFS the machines' clocks need not agree. A reader that finds the lease
-// expired writes an empty value as the next revision, which makes the expiry the same event for all
-// processes.
+// the file's modification time. Readers compare that time with the one that the file system gives
+// to a file of their own, so on NFS the machines' clocks need not agree. A reader that finds the
+// lease expired writes an empty value as the next revision, which makes the expiry the same event
+// for all processes.
 //
 // If files are deleted, a reader likewise writes an empty value after the highest revision that it
-// has seen, so it never returns to an older value. Unlike etcd, however, a folder lets a writer
-// choose the revision. An attacker with write access could remove the files during one execution of
-// a job, and put them back during the next, which would then read an old value. The key's own
-// folder is therefore created with permissions only for the user who owns it.
+// has seen, so it never returns to an older value. In a folder, however, the writer chooses the
+// revision, whereas in etcd the server does. An attacker with write access could remove the files
+// during one execution of a job, and put them back during the next, which would then read an old
+// value. The key's own folder is therefore created with permissions only for the user who owns it.
 #pragma once
 
 #include <memory>

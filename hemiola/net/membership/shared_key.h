@@ -45,7 +45,8 @@ class SharedKey {
   // Where the key is kept, for error messages: "etcd", or the folder.
   virtual std::string name() const = 0;
   virtual std::string why() const = 0;
-  // After a call has failed: throws Error if the settings are at fault, so that retrying is futile.
+  // After a call has failed: throws Error if the cause is a wrong configuration, such as a rejected
+  // certificate or a folder that cannot be written to, so that retrying is futile.
   virtual void throw_if_misconfigured() const = 0;
 };
 

@@ -97,7 +97,7 @@ class RowAccess final : public TableAccess {
   struct Pull {
     ReadTime time;
     std::span<const Key> keys;
-    std::span<const OwnedRow> own;  // by key
+    std::span<const OwnedRow> own;  // by position in `keys`: the row, if this node has it
     RowTargets out;
   } pull_;
 

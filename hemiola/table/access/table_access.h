@@ -27,10 +27,11 @@ class TableAccess {
  public:
   virtual ~TableAccess() = default;
 
-  // A pull goes as far as it can without waiting, so that several tables can wait together. These
-  // two return nullptr if all rows have been written to `out`. Otherwise they return a request for
-  // missing rows, which the event loop must complete before continue_pull() is called. `kind` says
-  // whether the node may subscribe to later changes of the rows, or takes only temporary copies.
+  // A pull goes as far as it can without waiting, so that the worker can wait for the rows of
+  // several tables at once. These two return nullptr if all rows have been written to `out`.
+  // Otherwise they return a request for missing rows, which the event loop must complete before
+  // continue_pull() is called. `kind` says whether the node may subscribe to later changes of the
+  // rows, or takes only temporary copies.
   virtual FetchCall* begin_pull(ReadTime time, ReadKind kind, std::span<const Key> keys,
                                 RowTargets out) = 0;
   virtual FetchCall* continue_pull() = 0;

@@ -11,8 +11,8 @@
 //
 // Time is counted in ticks (ends of steps), summed over all workers that use the cache.
 //
-// A *lease* is a subscription of a node that is the only one to use the row, and that may therefore
-// delay sending its changes to the owner.
+// A *lease* is a subscription to a row that only this node uses. The node may therefore delay
+// sending its changes to the owner.
 #pragma once
 
 #include <map>

@@ -87,9 +87,9 @@ class CachePolicy {
   const Placement placement_;
   const bool lossy_;  // rows or updates are sent with lossy compression
   const bool fits_;
-  // All copies are subscriptions. These need their rows to exist for as long as they last, so a
-  // table that delays creating rows or lets unused ones expire (`options.growth`) has only
-  // temporary copies.
+  // If true, all copies under the placement "static" are subscriptions. A row must exist for as
+  // long as a subscription to it lasts, so a table that delays creating rows or lets unused ones
+  // expire (`options.growth`) has only temporary copies.
   const bool is_eager_;
 };
 

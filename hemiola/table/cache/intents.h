@@ -41,7 +41,7 @@ class Intents {
   void add(WorkerId worker, Intent intent);
   // The worker has reached `clock`. Removes and returns the intents that become active.
   std::vector<Intent> activate(WorkerId worker, Clock clock, Instant now);
-  // Takes back an intent that activate() has returned, so that expire() returns it when it is over.
+  // Stores an intent that activate() has returned, so that expire() returns it when it is over.
   void keep(WorkerId worker, Intent intent);
   // Removes and returns the kept intents whose `last` is at most `clock`.
   std::vector<Intent> expire(WorkerId worker, Clock clock);

@@ -40,7 +40,7 @@ class PushLog {
 
   // Adds a push and gives it the next number. The reference is valid until the push is safe.
   Push& append(PushHead head);
-  // `bytes` of the push have been sent to this owner. Call it in the order of the numbers.
+  // `bytes` of the push have been sent to this owner. Call it in ascending order of push number.
   void sent(Push& push, NodeId owner, size_t bytes);
   // Records the numbers of the last pushes that `owner` has reported as received and as safe.
   void confirm(NodeId owner, PushStatus status);

@@ -1,6 +1,6 @@
 // A node's cached copies of rows (vectors of parameters) that other nodes own. All workers of the
-// node share this cache. Each copy has an *entry* with its metadata, and an index maps the keys of
-// rows to entries.
+// node share this cache, unless strict BSP gives each worker its own. Each copy has an *entry* with
+// its metadata, and an index maps the keys of rows to entries.
 //
 // A copy has a *value*, which workers read and change in place, and usually a *base*: the value
 // that its owner knows, or will know when our pushes (messages with updates) have arrived. The
@@ -12,9 +12,9 @@
 // `rounds_`. Workers take the shared lock once for a list of keys. Values are protected by latches,
 // which are short-lived locks on rows.
 //
-// An entry is *temporary* (the owner does not track it), *subscribed* (the owner refreshes it, in
-// batches called *rounds*), or *leased* (this node is the only subscriber, and may delay sending
-// its changes). A clock is a number of completed training steps.
+// An entry is *temporary* (the owner keeps no record of the copy), *subscribed* (the owner
+// refreshes it, in batches called *rounds*), or *leased* (this node is the only subscriber, and may
+// delay sending its changes). A clock is a number of completed training steps.
 #pragma once
 
 #include <atomic>
@@ -38,9 +38,11 @@ struct alignas(16) CacheEntry {
   };
 
   Key key;
-  // Locates this node's last update of the row since the entry was made, in the log of its pushes.
+  // Where the PushLog has this node's last update of the row, if one was pushed since the entry was
+  // made.
   RecordRef last_push;
-  // When CacheEvictor next checks whether to drop the copy, in steps of all workers of the node.
+  // When CacheEvictor next checks whether to drop the copy. Time is measured by adding up the steps
+  // of the workers that use this cache.
   int64_t next_review = 0;
   Clock complete;   // the copy contains all updates of earlier clocks
   Clock requested;  // the highest `complete` that an unanswered request has asked for

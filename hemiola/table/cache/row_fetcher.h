@@ -37,7 +37,7 @@ class RowFetcher {
   // Requests other nodes' rows that will be used during the next `clocks` clocks. `mode` says
   // whether the owner keeps the copies fresh by sending their changes, which is called a
   // *subscription*. If it does not, they will contain all updates of clocks below `needed`. The
-  // function stops early if too much of the cache is waiting for rows.
+  // function stops early if too much of the cache is reserved for rows that have not arrived yet.
   void prefetch(std::span<const Key> keys, CopyMode mode, Clock needed, int64_t clocks);
   // Called when a worker has ended a step. Gives the owners that keep copies fresh a *credit*: the
   // permission to send one more *round*, or batch, of refreshed rows.

@@ -10,8 +10,8 @@
 //   ends or write_back() is called.
 // - A worker passes them explicitly with Client::push(). They are applied to the cached copy, if
 //   there is one, and normally sent at once. They count as changes in place if the copy is leased.
-//   So do updates that are simply added to a cached copy, if the table uses lossy compression or
-//   moves or replicates its rows.
+//   The same holds for any cached copy if the table uses lossy compression or moves or replicates
+//   its rows, provided that it applies updates by plain addition (RowFormat::adds()).
 //
 // Every push is numbered and kept in a log. A row that arrives from its owner may lack this node's
 // latest pushes, so each copy lists the logged updates of its row, and the missing ones are applied

@@ -1,8 +1,8 @@
 // The rows of one distributed parameter table that this node's workers will use soon, or use all
-// the time. This decides which cached copies of other nodes' rows the node keeps, and which leases
-// (rights to change a row without telling the node that owns it). It does not apply if the table's
-// *placement*, its policy for copying and moving rows (options/placement.h), is "static", under
-// which rows never move.
+// the time. This decides for which rows of other nodes the node keeps a cached copy or a *lease*,
+// the right to change a row without telling the node that owns it. The class does not apply if the
+// table's *placement*, its policy for copying and moving rows (options/placement.h), is "static",
+// under which rows never move.
 //
 // A row is wanted while an *intent* for it is active. An intent is a worker's announcement that it
 // will use the row (intents.h). A row is also wanted while it is *hot*, that is, among the most

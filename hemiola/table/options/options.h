@@ -38,9 +38,9 @@ enum class Sabotage : uint8_t {
   recall_skipped,    // the owner serves a leased row, and leases it again, without recalling it
   write_back_lost,   // a holder gives up a row without sending its changes
   write_back_twice,  // a holder sends the changes of a recalled row twice
-  never_released,    // copies that nobody wants are never dropped
+  never_released,    // copies that the owner keeps fresh stay cached when no longer needed
   // Recovery (a push is safe when the backups contain it):
-  backup_skipped,        // changed rows are not sent to their backup, but reported safe
+  backup_skipped,        // pushes are reported safe without being sent to the backup
   resent_push_repeated,  // a partition applies resent pushes that it already contains
   resend_skipped,        // pushes that were not safe are not sent again
   stale_copy_wins,       // a partition's new owner gets the older of two surviving versions
@@ -50,10 +50,10 @@ enum class Sabotage : uint8_t {
 
 // Keeps a sparse table, in which every 64-bit number is a key, from storing a row for every key
 // that it has ever seen. The rows of such a table end with one more float, the *growth column*,
-// which tracks how many more pushes a row needs to be created, or since when it has not been
-// updated (store/row_format.h).
+// which tracks how many more pushes a row needs to be created, or a step since which it has had no
+// update (store/row_format.h).
 struct GrowthLimits {
-  // The largest admit_after. Counts up to it stay exact when rows are compressed to bf16.
+  // The largest admit_after. Push counts up to it stay exact when rows are compressed to bf16.
   static constexpr uint32_t kMostPushesToAdmit = 255;
 
   uint32_t admit_after = 1;  // a row is created (*admitted*) by this many pushes to its key
@@ -81,9 +81,10 @@ struct TableOptions {
 
   // The least time between two backups of changed rows, so that repeated changes of a row travel
   // together. Without a staleness bound (async) it is also the least time between two refreshes of
-  // cached copies, unless the placement is "static", under which rows never move and a node caches
-  // only those that it uses. Keep it short: nodes that change a frequently used row without seeing
-  // each other's changes all correct the same error, and together move the row too far.
+  // cached copies, unless the placement is "static". Under that placement rows never move, and a
+  // node caches only those that it uses. Keep this time short: nodes that change a frequently used
+  // row without seeing each other's changes all correct the same error, and together move the row
+  // too far.
   Duration pace = milliseconds(10);
   // After a change of the membership (the set of nodes), workers wait until a table of up to this
   // many bytes is spread evenly over the nodes and backed up. The partitions of a larger table are

@@ -27,10 +27,10 @@ class PushApplier {
  public:
   using OnChange = std::function<void(std::span<const OwnedRow> rows, NodeId author)>;
 
-  // `context` holds what the parts of the tables' protocol share, and `table` is this node's state
-  // of the table. `finders` look up rows by their keys; there is one for each node, including those
-  // that are leaving the job. `on_change` is told which rows a push has changed, and which node has
-  // sent it (`author`).
+  // `context` has what all tables of this node share, such as the outgoing messages, and `table` is
+  // this node's state of the table. `finders` look up rows by their keys; there is one for each
+  // node, including those that are leaving the job. `on_change` is told which rows a push has
+  // changed, and which node has sent it (`author`).
   PushApplier(Context& context, NodeTable& table, std::vector<RowFinder>& finders,
               OnChange on_change);
 

@@ -6,9 +6,10 @@
 // A *subscriber* is a node that has asked for its copies to be kept fresh. It gets the rows that
 // others have changed in batches called *rounds*. A round ends by announcing a clock, which means
 // that the subscriber's copies now contain all updates of earlier clocks. If staleness is bounded,
-// as in SSP, a round is sent whenever that clock advances. Any further round needs a *credit*, a
-// permission that the subscriber sends when one of its steps ends. So a slow node is not flooded,
-// and a row that changes often is sent once in each round.
+// as in SSP, a round is sent whenever that clock advances. Apart from these rounds and those at
+// barriers, each round needs a *credit*, a permission that the subscriber sends when one of its
+// steps ends. So a slow node is not flooded, and a row that changes often is sent once in each
+// round.
 //
 // A *lease* lets one other node update its own copy of a row and delay sending the changes, even
 // beyond the staleness bound. Nobody can notice that, because the owner recalls the lease before
@@ -34,7 +35,7 @@ class RowServer {
  public:
   // `context` has the current time and the outgoing messages, and `table` is this node's part of
   // the table. `applied[n]` is the sequence number of the last push of node n that the rows
-  // contain. `finders[n]` looks up the rows for that node's keys.
+  // contain. `finders[n]` looks up the rows for the keys in node n's requests.
   RowServer(Context& context, NodeTable& table, const WantedRows& wanted,
             const std::vector<uint64_t>& applied, std::vector<RowFinder>& finders);
 

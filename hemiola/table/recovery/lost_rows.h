@@ -35,7 +35,7 @@ class LostRows {
   // values. This adds them to the total that finish() warns about, and to the one that the node
   // reports when it is ready to train again (TableSet::unreported_recovery).
   void count(TableId table, const RowsRecovered& rows);
-  // Closes the source, and warns of each table that has lost rows.
+  // Closes the source, and logs a warning for each table that has lost rows.
   void finish();
 
  private:

@@ -53,7 +53,7 @@ class Recovery {
   std::vector<std::vector<Bytes>> inventories_;  // by table and node
   // The number of nodes whose inventory has not arrived yet.
   uint32_t inventories_missing_;
-  // The number of the newest checkpoint for reloading lost rows that any node has reported.
+  // The number of the newest checkpoint that any node has reported. Lost rows are reloaded from it.
   uint32_t newest_source_ = 0;
   bool planned_ = false;
   size_t services_done_ = 0;  // the tables whose partitions this node has finished handing over

@@ -15,9 +15,9 @@
 //
 // A *push* is a numbered batch of updates that a node sends to the owner. The sender keeps it in a
 // log until the owner reports it *safe*, that is, contained in all copies. Invariant: every copy of
-// a partition, together with these logs, contains all updates that were reported safe. So pushes
-// are safe only when all followers have acknowledged a later sweep, and not while a partition still
-// has a *stale* copy: an outdated one on a node that is no follower.
+// a partition, together with these logs, contains all updates that were reported safe. So a push is
+// safe only when all followers have acknowledged a sweep that began after the push was applied, and
+// not while a partition still has a *stale* copy: an outdated one on a node that is no follower.
 #pragma once
 
 #include <deque>
@@ -40,8 +40,8 @@ struct OtherCopies {
 class Replicator {
  public:
   // `context` gives access to the node's current time and outgoing messages, and `table` is this
-  // node's part of the table. `applied[n]` is the number of the last push of node n that the rows
-  // contain.
+  // node's part of the table. `applied[n]` is the number of the last push from node n that has been
+  // applied to this node's rows.
   Replicator(Context& context, NodeTable& table, const std::vector<uint64_t>& applied);
 
   // `copies` has an element for each partition of the table. With `repairs_may_pause`, repairs

@@ -11,8 +11,8 @@
 namespace hemiola {
 
 // A table is a matrix of parameters, and a key identifies one of its rows. This interface always
-// uses the table ids and keys that the model has declared. That holds even for a table that Hemiola
-// stores internally as several tables, each row of which is a whole partition
+// uses the table ids and keys that the model has declared. That holds even where Hemiola stores a
+// table differently: as several internal tables, in which one row holds a whole partition
 // (TableSet::model_table_of).
 class RowSource {
  public:

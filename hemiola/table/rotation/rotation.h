@@ -14,8 +14,8 @@
 //
 // If a partition leaves while workers still write to it, they continue on a local copy. Their
 // further changes are the *residue*. The node fetches the partition again and adds the residue to
-// it, and only then do other nodes learn that these workers' steps have ended. So nobody waits for
-// another node's step.
+// it, and only then do other nodes learn that these workers' steps have ended. So a request for a
+// partition never waits for the owner's workers to end their steps.
 //
 // If the job keeps backups of partitions on other nodes, a node that gives a partition away retains
 // its copy. At each commit, which makes the updates so far durable (safe_points.h), a node sends
@@ -65,9 +65,9 @@ class Rotation final : public TableService {
   void poll() override;
   void advance(Clock, bool) override {}
 
-  // The requests of this node's workers. fetch() gets pointers to partitions, whose numbers are the
-  // keys. intend() announces which partitions a worker will use soon, flush() ends its use of those
-  // that it has fetched, and reserve() waits until it is granted one.
+  // The requests of this node's workers. fetch() gets pointers to the partitions whose numbers are
+  // in `call.keys`. intend() announces which partitions a worker will use soon, flush() ends its
+  // use of those that it has fetched, and reserve() waits until it is granted one.
   void fetch(FetchCall& call) override;
   void push(const TableCall&, TablePush&) override {}  // workers add to a partition themselves
   void intend(const TableCall& call, std::vector<Intent>& intents) override;

@@ -21,8 +21,9 @@
 
 namespace hemiola::table {
 
-// A row on its owner. The pointers are valid until the set of nodes changes, or until rows
-// *expire*, that is, are removed because they have not been updated for a long time.
+// A row in the memory of the node that owns it. The pointers are valid until the set of nodes
+// changes, or until rows *expire*, that is, are removed because they have not been updated for a
+// long time.
 struct OwnedRow {
   // Bits of `flags`. Only the node's event loop, the thread that handles its messages, writes them.
   static constexpr uint8_t kChanged = 1;      // it is listed in CopyState::changed
@@ -49,8 +50,8 @@ using Watermarks = std::map<uint64_t, uint64_t>;
 // What the recovery from a node's failure needs to know about a copy of a partition
 // (recovery/replicator.h).
 struct CopyState {
-  // Grows whenever the owner takes a snapshot to send to another node. Copies of equal version have
-  // equal rows.
+  // Grows whenever the owner takes a snapshot, of the changed rows or of all rows, to send to
+  // another node. Copies of equal version have equal rows.
   uint64_t version = 0;
   // Another copy whose version is at least base_version differs from this copy only in the
   // `changed` slots and in new rows.
@@ -131,7 +132,8 @@ class Partition {
   // Adds a row with its initial value. REQUIRES: there is none with this key.
   uint32_t append(Key key);
   // Removes the rows in these slots, which are in ascending order, and frees their memory. The
-  // later rows move up. REQUIRES: it is owned, and no row has a flag set.
+  // later rows move to lower slots to close the gaps. REQUIRES: this node is the owner, and no row
+  // has a flag set.
   void remove(std::span<const uint32_t> slots);
 
   CopyState state;

@@ -11,8 +11,8 @@
 //   of pushes that the row still needs. The copy thus drops the same updates as the owner, and a
 //   worker sees its own pushes in the copy, beginning with the push that admits the row.
 // - Each update that is applied sets it to 0.
-// - A positive value in a stored row is the number of a training step after which the row has not
-//   been updated (owner/row_expiry.h).
+// - A positive value in a stored row is the number of a training step. The row has had no update
+//   since that step (owner/row_expiry.h).
 #pragma once
 
 #include <algorithm>

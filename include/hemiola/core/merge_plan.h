@@ -54,9 +54,9 @@ struct MergePlan {
 
   // For a prediction of the form sum_k x[k] * w[k], where w[k] is the first value of row k and the
   // last row is an intercept (its x is always 1): the mean of x[k] over the training data. After
-  // each round the intercept is corrected so that the mean prediction changes as it did on an
-  // average node. Otherwise many small changes that all shift the predictions would add up and
-  // overshoot.
+  // each round the intercept is corrected so that the mean prediction changes by the average of its
+  // changes on the nodes, weighted by their numbers of examples. Otherwise many small changes that
+  // all shift the predictions would add up and overshoot.
   std::vector<float> mean_example;
 
   // For `adagrad` with rows of one value and its sum of squared gradients: the second derivative of

@@ -103,7 +103,7 @@ class Parameters {
 
   // Fills `keys` with the next keys of a request; get their rows with rows(). The engine chooses
   // the keys, which lets it prefer rows that are on this node already.
-  // REQUIRES: at most `n` keys are drawn in total. After that the request is no longer valid.
+  // REQUIRES: at most `n` keys are drawn in total. The request expires once all `n` are drawn.
   virtual void sample(Samples samples, std::span<Key> keys) = 0;
 
   // The workers of a node share its rows. Hold a LatchGuard on these latches while you change a
@@ -117,7 +117,7 @@ class Parameters {
   // The training code may keep the following two fields from one block to the next; the engine
   // does not interpret them. They may be empty at the start of any block.
 
-  // The samples that have been requested for this worker's next block (Work::next).
+  // The samples that have been requested for this worker's next block (Work::next in work.h).
   std::optional<PreparedSamples> next_block_samples;
 
   // Buffers or intermediate results that would be expensive to make again for each block.

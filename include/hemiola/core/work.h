@@ -32,7 +32,7 @@ struct Work {
 
 // The argument of a hook, a function that the user registers with Run::hook(). It describes one
 // worker's part of a round of maintenance on the tables, which runs while nobody trains. For
-// example, a topic model recounts its totals after a failure has left a block half done.
+// example, a topic model recomputes its topic counts after a failure has left a block half done.
 //
 // All workers do their parts of a round, and in the next round each of them sees what the others
 // did. After a failure a hook may run again from its first round, so it must be safe to repeat.

@@ -2,8 +2,8 @@
 // through the FileStore interface, which tests replace in order to make any call fail or to
 // simulate a crash after it.
 //
-// As in POSIX, only the contents of files after File::sync() and the names in folders after
-// sync_folder() (both like fsync) are guaranteed to survive a crash.
+// As in POSIX, a file's content is guaranteed to survive a crash only after File::sync(), and the
+// names in a folder only after sync_folder(). Both calls are like fsync.
 #pragma once
 
 #include <cerrno>

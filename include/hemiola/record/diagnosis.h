@@ -31,8 +31,8 @@ enum class Bottleneck : uint8_t {
   small_steps,   // a step has too little work for what its synchronisation costs
   uneven_work,   // workers wait for each other, although none is slower
   evaluation,    // evaluating the model has taken much of the time
-  saving,        // so has writing checkpoints or the model
-  node_changes,  // so has adapting to nodes that failed, left or joined
+  saving,        // writing checkpoints or the model has taken much of the time
+  node_changes,  // adapting to nodes that failed, left or joined has taken much of the time
 };
 inline constexpr std::array<std::string_view, 10> kBottleneckNames = {
     "none",        "slow_node",   "stalls",     "slow_link", "hot_row",

@@ -5,8 +5,8 @@
 // or when. So each process of a job divides the run into intervals of equal length, and notes for
 // each interval what its workers (training threads) did. When there would be more than
 // kMaxIntervals, neighbouring intervals are joined, so the size of a record does not depend on the
-// length of the run. The leader, the process that coordinates the job, collects these parts and
-// keeps them in the run's output folder as record.json.
+// length of the run. The leader, the process that coordinates the job, collects the measurements of
+// all processes and keeps them in the run's output folder as record.json.
 //
 //   const record::RunRecord run = record::read_record("runs/train/3");
 //   for (const record::ProcessRecord& process : run.processes) {
@@ -59,7 +59,7 @@ struct WorkerUsage {
   double examples = 0;
   double steps = 0;  // a micro-batch (a part of a batch) counts as one step
   // The time spent `waiting`, by the node that was waited for. An Interval keeps only the
-  // largest parts; the complete sums are in ProcessRecord::peers.
+  // nodes with the longest waits; the complete sums are in ProcessRecord::peers.
   std::map<uint32_t, double> waited_for;
 
   double& operator[](Activity activity) { return seconds[static_cast<size_t>(activity)]; }
@@ -111,8 +111,9 @@ struct Peer {
   double bytes_received = 0;
   double messages_received = 0;
   double latency = 0;  // the shortest time that a message has taken
-  // The time during which messages of at least 1 KB were under way, without the latency, and their
-  // size. transfer_bytes / transfer_seconds is the rate that the link delivers.
+  // These count only messages of at least 1 KB: the time during which they were under way, without
+  // the latency, and their total size. transfer_bytes / transfer_seconds is the rate that the link
+  // delivers.
   double transfer_seconds = 0;
   double transfer_bytes = 0;
 
@@ -131,10 +132,11 @@ struct StepTimes {
   // and the first of the next, which is mostly the optimizer.
   double optimizer_steps = 0;
   double optimizer_seconds = 0;
-  double micro_batches_per_step = 0;  // on all nodes together; the maximum of any batch
-  double blocks = 0;                  // how many blocks (parts of the data) were trained on
-  double stalls = 0;                  // the number of steps that have stalled
-  double longest_stall = 0;           // in seconds
+  // The largest number of micro-batches that one batch had, counted over all nodes.
+  double micro_batches_per_step = 0;
+  double blocks = 0;         // how many blocks (parts of the data) were trained on
+  double stalls = 0;         // the number of steps that have stalled
+  double longest_stall = 0;  // in seconds
 
   // Adds the totals. The samples of `other` are taken only if this object has none.
   void add(const StepTimes& other);
@@ -227,12 +229,13 @@ struct RunFacts {
   // node failed before their latest steps were averaged.
   uint64_t rows_lost = 0;
   uint32_t replicas_lost = 0;
-  // "loss" if there is one, and then the others as they were logged.
+  // The metrics of the resulting model. "loss" comes first, if there is one.
   std::vector<Metric> final_metrics;
 
-  // `micro_batches` is true if the program owns the model and trains it in micro-batches through
-  // ExactSteps (exact_steps.h), as PyTorch jobs do. `dense_values` is the number of parameters that
-  // every worker holds in full, and which are synchronised by summing gradients or averaging.
+  // `micro_batches` is true if the training program keeps the model in its own memory and trains it
+  // in micro-batches through ExactSteps (exact_steps.h), as PyTorch jobs do. `dense_values` is the
+  // number of parameters that every worker holds in full, and which are synchronised by summing
+  // gradients or averaging.
   bool micro_batches = false;
   uint64_t dense_values = 0;
   std::vector<TableFacts> tables;  // on the parameter server

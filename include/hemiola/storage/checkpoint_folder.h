@@ -77,10 +77,11 @@ struct NumberRange {
   uint32_t from = 0, upto = 0;  // [from, upto)
   bool has(uint32_t number) const { return from <= number && number < upto; }
 };
-// Removes the checkpoints with numbers below `newest`, except for the latest `keep - 1` that have a
-// manifest and whose numbers are not in `useless`, the range of those known to be damaged. The
-// manifest is deleted first, so an interrupted removal leaves a folder that is recognisably
-// incomplete. Errors are ignored. REQUIRES: no checkpoint is being written.
+// Removes the checkpoints with numbers below `newest`, but keeps the latest `keep - 1` usable ones.
+// A checkpoint counts as usable if it has a manifest and its number is not in `useless`, the range
+// of those known to be damaged. The manifest is deleted first, so an interrupted removal leaves a
+// folder that is recognisably incomplete. Errors are ignored. REQUIRES: no checkpoint is being
+// written.
 void remove_old(const std::string& folder, uint32_t newest, uint32_t keep, const FileStore& store,
                 NumberRange useless = {});
 void remove_checkpoint(const std::string& checkpoint, const FileStore& store);

@@ -10,10 +10,11 @@
 //   manifest.json            this structure, as JSON
 //   TABLE.N.safetensors      a shard: keys (row numbers), values (rows x columns) and optimiser
 //                            state (rows x state columns, if any); each row is in one shard.
-//                            In a *sparse* table any 64-bit id can be a key, and the rows are
-//                            grouped by a hash of the key.
+//                            In a *sparse* table any 64-bit id can be a key, and the rows within a
+//                            shard are grouped by a hash of the key.
 //   names.TABLE.txt          one line per row, if the rows have names, such as words
-//   known.txt                training examples that predictions should exclude, if any
+//   known.txt                optional text that predictions need, such as the items that each user
+//                            has already rated, or the classes and columns of the training file
 //   workers.N.safetensors    replaces the shards in the checkpoints of a job whose workers train
 //                            their own copies of the model and average them
 //   (any other name)         in a checkpoint: state that the user's training program keeps outside
@@ -120,7 +121,7 @@ struct Manifest {
   uint32_t clock = 0;  // the slowest worker's count of steps
   uint32_t nodes = 1;
   uint32_t workers = 1;          // on each node
-  uint32_t planned_workers = 1;  // the work was divided up for this many workers
+  uint32_t planned_workers = 1;  // on all nodes at the job's first start, before any resume
   uint64_t examples = 0;         // the number of examples in an epoch
   uint64_t data = 0;             // a hash of the training data
   // Whether the files hold the workers' own copies of the model (replicas) instead of shards.

@@ -15,7 +15,7 @@
 namespace hemiola {
 
 // Returns the name of a row, which stays valid until the next call. The function is empty if the
-// table's rows are only numbered. A single row may have an empty name. For example, a knowledge
+// table's rows are only numbered. Individual rows may have empty names. For example, a knowledge
 // graph model may have a second, unnamed row for the inverse of each relation.
 using RowNames = std::function<std::string_view(uint32_t row)>;
 
@@ -33,7 +33,7 @@ struct RowKind {
 // A table together with the meaning of its rows.
 struct JobTable {
   TableSpec spec;              // the table's name, shape and initial values
-  std::vector<RowKind> kinds;  // empty if the rows do not depend on the data
+  std::vector<RowKind> kinds;  // empty if the number and order of rows do not depend on the data
   RowNames names;
   // In an exact table (TableShape::exact), every update counts once even if work is repeated after
   // a failure. Each row then ends with `stamp_columns` floats, the *stamps*, that record which
