@@ -1,6 +1,7 @@
 // `hemiola predict`: answers queries with a saved model. Depending on the model, it finds similar
-// words or items, solves word analogies, completes a knowledge graph triple of which two parts are
-// given, predicts ratings, or recommends items. PredictOptions lists all queries.
+// words or items (the things that users rate or click), solves word analogies, completes a
+// knowledge graph triple of which two parts are given, predicts ratings, or recommends items.
+// PredictOptions lists all queries.
 #pragma once
 
 #include <istream>

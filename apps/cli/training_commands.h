@@ -1,7 +1,7 @@
-// The subcommands of `hemiola` that train, or that control a running job. `sim` trains on a
-// simulated cluster, or replays an earlier training run there from that run's saved timings. `tune`
-// searches for good hyperparameters. `command` is always the parsed command line. Each function
-// returns the program's exit code, or throws Error.
+// The subcommands of the command-line program `hemiola` that train, or that control a running job.
+// `sim` trains on a simulated cluster, or simulates an earlier training run from that run's saved
+// timings. `tune` searches for good hyperparameters. `command` is always the parsed command line.
+// Each function returns the program's exit code, or throws Error.
 #pragma once
 
 #include "cli/command_line.h"

@@ -14,10 +14,11 @@ namespace hemiola {
 // Whether to hold out an example, given its position in the file (`place`) and a hash of its
 // `content`. About the fraction `share` of all examples is held out. The choice depends on the
 // content, so an example that was held out once is also held out in later versions of the data,
-// wherever it appears.
+// wherever it appears after the first kStay examples.
 inline bool is_held_out(uint64_t place, uint64_t content, double share) {
   // The first examples are always trained on, however small the file.
   constexpr uint64_t kStay = 10;
+  // The top 53 bits of the hash, divided by 2^53, serve as a uniform number in [0, 1).
   return place >= kStay && static_cast<double>(mix(content) >> 11) < share * 0x1p53;
 }
 

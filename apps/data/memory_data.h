@@ -23,7 +23,7 @@ struct MemoryData {
   IdColumn users{ratings.train.user, ratings.test.user, ratings.user_names};
   IdColumn items{ratings.train.item, ratings.test.item, ratings.item_names};
 
-  // For word2vec; fill it with add_sentence().
+  // For word2vec; fill it with add_sentence() from data/text/text.h.
   Corpus text;
   // For linear classifiers with the softmax loss. It only points to the caller's arrays, which must
   // not change until the job is over.

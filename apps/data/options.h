@@ -23,7 +23,7 @@ struct MemoryData;  // training data that the calling program holds in memory
 struct DataOptions {
   // The file format. `table` is a CSV file or similar with a label column; `bow` is bags of words.
   enum class Kind : uint8_t { synthetic, ratings, libsvm, triples, text, images, table, bow };
-  // Which synthetic data to generate (see generated/). `clicks` imitates a log of clicks on
+  // Which synthetic data to generate (generated/synthetic.h). `clicks` imitates a log of clicks on
   // advertisements, with one-hot features. `sparse` is binary classification with sparse features,
   // and `lasso` is a regression in which few of the true weights are not 0.
   enum class Generator : uint8_t { ratings, clicks, sparse, lasso, numbers };

@@ -34,10 +34,12 @@ namespace hemiola {
 // is empty for a new run.
 struct Learnt {
   // For each table (matrix of parameters), the names of its rows, such as words or users' ids. Rows
-  // that no longer occur in the data stay in the model (keep_names.h).
+  // that no longer occur in the data stay in the model, because the functions of keep_names.h add
+  // their names to those of the new data.
   std::vector<Dictionary> names;
-  std::map<std::string, double> facts;  // named numbers saved with that run's model
-  std::string model;                    // the folder of that run's model, which may not exist
+  // Named numbers that were saved with that run's model, such as the mean rating.
+  std::map<std::string, double> facts;
+  std::string model;  // the folder of that run's model, which may not exist
   // That run's settings, including the values that it chose for those that were set to "auto".
   std::map<std::string, std::string> settings = {};
 
@@ -78,7 +80,7 @@ struct LoadedTask {
   // with checkpoints and the model as if the user had set them.
   std::map<std::string, std::string> chosen_settings = {};
 
-  // Whether the metrics are computed on held-out data.
+  // Whether the metrics are computed on held-out data. kOnTraining is the text "the training data".
   bool holds_out() const { return evaluated_on != kOnTraining; }
   RowNames row_names(TableId table) const {
     return table.value < names.size() ? names[table.value] : RowNames();
@@ -131,7 +133,7 @@ class Model {
   virtual void check(const Parallelism&) const {}
 
   // Reads or generates the data, and uses `run` to execute parts of that work in parallel. Throws
-  // Error with file and line.
+  // Error, naming the data file and the line that cannot be read.
   virtual LoadedTask load(const DataOptions& data, const RunShape& shape,
                           const Runner& run) const = 0;
 
@@ -144,8 +146,9 @@ class Model {
                                                const ModelReader& model) const;
 
   // Scores the examples of a file, which has the format of the training data but may lack labels.
-  // `this` and `data` hold the saved model's settings. Throws Error if the file cannot be read, or
-  // if this kind of model cannot score examples, which is the default.
+  // `wanted` names the file and has a callback that receives the output. `this` and `data` hold the
+  // saved model's settings. Throws Error if the file cannot be read, or if this kind of model
+  // cannot score examples, which is the default.
   virtual ScoredFile score(const DataOptions& data, const ModelReader& model,
                            const ScoreRequest& wanted) const;
 };

@@ -1,7 +1,8 @@
 // Computes the area under the ROC curve (AUC) in a distributed evaluation. The exact value would
 // need the classifier's scores of all examples on one node to sort them. Instead each worker counts
 // the scores of its positive and of its negative examples in two histograms with fixed bins, and
-// the histograms are added up. Two scores in the same bin count as a tie.
+// the histograms are added up. A score is a logit, not a probability. Two scores in the same bin
+// count as a tie.
 #pragma once
 
 #include <span>

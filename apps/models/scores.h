@@ -42,7 +42,7 @@ struct ScoredFile {
   uint64_t unscored = 0;
   std::string why;          // for the first of them: "no user 17 in the training data"
   uint64_t unlabelled = 0;  // examples whose label is none of the model's classes
-  std::string label;        // the first such label, if it is known
+  std::string label;        // the first such label; empty if the model does not report it
   std::string note;         // any further remark for the user
 };
 

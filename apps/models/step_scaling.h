@@ -16,8 +16,8 @@ namespace hemiola {
 
 // How the workers of a job share what they learn.
 struct Parallelism {
-  // The workers on all nodes. Threads that update one copy of the model count as one worker. It is
-  // also 1 under `rotate` (see below), where no two workers change the same rows at once.
+  // The number of workers on all nodes. Threads that update one copy of the model count as one.
+  // The number is 1 under `rotate` (see below), where no two workers change the same rows at once.
   uint32_t workers = 1;
   bool averages = false;  // each worker has a replica, and their mean is the model
   // A *scheme* is the way in which workers synchronise. `merge` and outer(H) are variants of local

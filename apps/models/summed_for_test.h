@@ -29,9 +29,10 @@ class SummedParameters : public Parameters {
     std::mutex mutex;
   };
 
+  // `specs` gives the shape and the initial values of each table.
   SummedParameters(Common& common, const std::vector<TableSpec>& specs)
       : common_(common),
-        mine_(specs, false),
+        mine_(specs, /*latched=*/false),
         floats_(mine_.all(TableId{0}).stride * specs[0].rows),
         base_(floats_),
         delta_(floats_) {
@@ -56,16 +57,19 @@ class SummedParameters : public Parameters {
     float* value = mine_.all(TableId{0}).base;
     {
       std::lock_guard lock(common_.mutex);
+      // delta = value - base, then base = value.
       vec().take_delta(value, base_.data(), delta_.data(), floats_);
       vec().add(all, delta_.data(), floats_);
     }
     common_.barrier.arrive_and_wait();
+    // value = all + (value - base), then base = all.
     vec().refresh(value, base_.data(), all, floats_);
     common_.barrier.arrive_and_wait();
   }
 
   // Trains `tables` on `task`, a model with its training data, which are divided into parts called
-  // blocks. Worker w trains on blocks w, w + workers, ..., even if others change the same rows.
+  // blocks. In each epoch e, worker w trains on the blocks b = w, w + workers, ..., even if others
+  // change the same rows.
   static void train(const Task& task, LocalTables& tables, uint32_t workers, uint32_t epochs) {
     const BlockPlan plan = task.plan(workers);
     const auto specs = task.tables();

@@ -60,9 +60,9 @@ class Task {
   // nodes. The result is empty under other schemes.
   virtual std::vector<RowPartitions> partitions() const { return {}; }
 
-  // For each table, what its rows stand for, such as users followed by items. A resumed run needs
-  // this to match rows when the data have grown. Empty for tables whose rows do not depend on the
-  // data.
+  // For each table, what its rows stand for, such as users followed by items. Training that resumes
+  // from a checkpoint needs this to match rows when the data have grown. Empty for tables whose
+  // rows do not depend on the data.
   virtual std::vector<std::vector<RowKind>> row_kinds() const { return {}; }
 
   // Named numbers that are saved with the model because predictions need them, such as the mean

@@ -35,7 +35,7 @@ KnownItems known_items_of(const ModelReader& model);
 // For training that continues from an earlier model on the new data `ratings`. Returns the (user,
 // item) pairs of that model's training data, renumbered with the ids of `ratings`. Recommendations
 // must still leave these pairs out, although the new data may no longer contain them. Empty if the
-// folder `model` has no such model.
+// folder `model` has no saved model.
 std::vector<UserItem> known_to(const std::string& model, const RatingsSplit& ratings);
 
 // Restricts the items that are recommended. Names that the model does not know are ignored.

@@ -31,8 +31,8 @@ bool is_unsolved(const EpochRecord& epoch);
 
 // Decides from the results of all epochs so far, in order. An improvement counts as real if it
 // lowers error_of() by more than 0.1 %. Training should stop when there has been no real
-// improvement for at least 3 epochs and at least two evaluations. With few examples per epoch, the
-// 3 becomes the number of epochs that fit into 30,000 examples, at most 30.
+// improvement for at least 3 epochs and at least two evaluations. With few examples per epoch,
+// it waits longer than 3 epochs: for as many as fit into 30,000 examples, but at most 30.
 EarlyStopping early_stopping_of(std::span<const EpochRecord> epochs);
 
 }  // namespace hemiola

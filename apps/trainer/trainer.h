@@ -30,8 +30,8 @@ struct TrainingPlan {
 TrainingPlan training_plan(const Job& job, const LoadedTask& loaded);
 
 // Copies the job's settings for Hemiola's runtime (as opposed to those for the model or the data)
-// into `config`, and returns it. The caller sets fields of `config` beforehand to say where output
-// goes.
+// into `config`, and returns it. The caller sets fields of `config` beforehand to say what is
+// printed and which files are written.
 Config config_for(const Job& job, Config config = {});
 
 // Details that the trainer needs only for its messages to the user.

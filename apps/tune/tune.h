@@ -44,6 +44,8 @@ Tuned tune(const JobText& text, const TimePassed& passed, EventStream& events);
 Job tuned_job(JobText text, const Tuned& tuned);
 
 std::string result_text(const Tuned& tuned);  // for people: "result:  rmse 0.88 on ..."
+// The result as JSON. It includes `job_file`, the path of the file in which the caller has saved
+// the tuned job.
 std::string to_json(const Tuned& tuned, const std::string& job_file);
 
 }  // namespace hemiola

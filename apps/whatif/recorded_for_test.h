@@ -42,8 +42,8 @@ inline void train_and_finish(Run& run, int epochs, const std::function<void()>& 
   run.finish();
 }
 
-// Stands for a worker's update of its own copy of the model. Each worker makes a different change,
-// because the engine does not spend time on averaging copies that are equal.
+// Stands for a worker's update of its own copy of the model. The change depends on the worker's
+// number, run.id(), because the engine does not spend time on averaging copies that are equal.
 inline void update_own_copy(const Run& run, std::vector<float>& weights) {
   weights[0] += static_cast<float>(1 + run.id());
 }
@@ -63,7 +63,8 @@ struct MicroBatchTraining {
 inline std::function<void(Run&)> micro_batch_program(MicroBatchTraining training) {
   return [=](Run& run) {
     std::vector<float> values(kParameters, 1.0F);  // serve as both the weights and the gradient
-    // No worker joins or resumes, so there is no state to save or load.
+    // No worker joins or resumes, so there is no state to save or load. `averaged` names the
+    // weights that the engine averages between local steps.
     ExactSteps exact =
         run.exact_steps({.tensors = {{"weights", kParameters}},
                          .save = [] { return std::vector<std::span<const std::byte>>(); },
@@ -92,7 +93,7 @@ inline void take_steps(Run& run, size_t steps, const std::function<void()>& trai
   for (const Examples block : run.blocks(steps * kExamplesPerStep, 5 * kExamplesPerStep)) {
     for (size_t done = 0; done < block.size(); done += kExamplesPerStep) {
       train();
-      run.step(kExamplesPerStep);
+      run.step(kExamplesPerStep);  // ends the step, and may wait for other workers
     }
   }
 }

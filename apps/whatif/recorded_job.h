@@ -10,9 +10,9 @@
 // data, with the recorded computing time per example, until the throughput is known. It does not
 // evaluate or save anything.
 //
-// The record may come from a stranger (SECURITY.md). Only settings that describe the model, its
-// training and the reading of its data are taken from it, so a simulation writes no file and opens
-// no connection.
+// The record may come from an untrusted source (SECURITY.md). Only settings that describe the
+// model, its training and the reading of its data are taken from it, so a simulation writes no file
+// and opens no connection.
 #pragma once
 
 #include <cstdint>

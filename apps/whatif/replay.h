@@ -6,14 +6,14 @@
 // as the real training. In its place the simulator runs a program that makes the same calls to
 // Hemiola's library, and advances the simulated time by the recorded amount wherever the original
 // computed. The protocols are the real ones. The model is small, but the simulated network and
-// processors treat each of its floats as several (Simulation::Miniature), so the real model's size
-// costs neither memory nor time. The simulation ends as soon as it has measured a few *cycles* of
-// the steady state, in each of which the workers exchange their models once.
+// processors count each float of it as several floats (Simulation::Miniature), so the real model's
+// size costs neither memory nor time. The simulation ends as soon as it has measured a few *cycles*
+// of the steady state, in each of which the workers exchange their models once.
 //
 // At the end of an epoch all workers wait for each other, and average their models if they differ.
 // So the program has epochs of the recorded length, if that is known. A long epoch would take too
-// long to simulate. Its time is that of a short one, plus that of the remaining steps at the speed
-// of a replay without epochs.
+// long to simulate. Its duration is therefore estimated as that of a short epoch plus that of the
+// remaining steps, which are taken to run as fast as in a replay without epochs.
 #pragma once
 
 #include <vector>
@@ -25,7 +25,7 @@ namespace hemiola::whatif {
 // What communication costs in the replay.
 struct Costs {
   // A factor for the processor time that each message, each byte and each call to the library
-  // takes. It is 1 on a typical machine.
+  // takes. At 1, a message takes 5 microseconds and a byte kTypicalNsPerByte.
   double overhead = 1;
   // A factor for the size of the messages that carry rows of the model from or to a parameter
   // server. It is 1 if workers choose rows uniformly at random, and less if they use some rows more
@@ -44,8 +44,9 @@ struct Machines {
   Link link;
 };
 
-// Equal arguments give equal results. Throws Error if the job cannot use the scheme, or if a few of
-// its cycles have too many steps to be simulated.
+// Predicts the examples per second of the whole job, among other figures. Equal arguments give
+// equal results. Throws Error if the job cannot use the scheme, or if a few of its cycles have too
+// many steps to be simulated.
 Throughput replay(const RunProfile& job, const Scheme& scheme, const Machines& machines,
                   const Costs& costs);
 

@@ -42,7 +42,7 @@ struct Scheme {
   uint32_t period() const;
 };
 
-// The speed of one worker. As in the record, a micro-batch counts as a step.
+// The speed of one worker of a node. As in the record, a micro-batch counts as a step.
 struct NodeSpeed {
   double step_seconds = 0;       // the mean, including unusually long pauses
   double optimizer_seconds = 0;  // the optimizer's update after the last micro-batch of a batch
@@ -98,7 +98,9 @@ struct RunProfile {
   TableTraffic tables;
 
   std::vector<NodeSpeed> nodes;  // at least one
-  std::optional<Link> link;      // unknown for a single node; no bandwidth limit on one machine
+  // Unknown if the run had a single node. It has no bandwidth limit if the nodes were connected by
+  // Unix sockets on one machine.
+  std::optional<Link> link;
   Throughput measured;
   // The processor time of all processes for each byte that they have sent or received, which is an
   // upper bound on the cost of a byte.

@@ -11,7 +11,7 @@
 
 namespace hemiola::whatif {
 
-// `run` is the name under which the user knows the measured run.
+// `run` names the measured run in the output, for example by its folder.
 std::string answer_text(const std::string& run, const Answer& answer);
 Json answer_json(const std::string& run, const Answer& answer);
 

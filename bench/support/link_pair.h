@@ -106,6 +106,8 @@ inline void connected_pair(Over over, int (&ends)[2]) {
     const int on = 1;
     for (const int end : ends) ::setsockopt(end, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
   }
+  // Sets the socket options that nodes use. A TCP connection fails if the peer's machine has not
+  // responded for 15,000 ms.
   for (const int end : ends) net::tune(end, over == Over::tcp, 15'000);
 }
 
@@ -140,7 +142,7 @@ inline void node_pair(Over over, Cores cores, net::TlsSettings::Use tls,
                       const std::function<void(WorkerPort&)>& near,
                       const std::function<void(WorkerPort&)>& far) {
   std::vector<net::Listener> listeners;
-  net::Toy toy;
+  net::Toy toy;  // describes the job: the address of each node, and one worker per node
   for (int i = 0; i < 2; ++i) {
     listeners.push_back(net::Listener::open(net::toy_address(over, std::to_string(i))));
     toy.addresses.push_back(listeners.back().address());
@@ -157,7 +159,7 @@ inline void node_pair(Over over, Cores cores, net::TlsSettings::Use tls,
     net::Node node(options, std::move(listeners[self]), net::toy_core(NodeId{self}, toy),
                    [&](WorkerPort& port) {
                      self == 0 ? near(port) : far(port);
-                     net::ToyCluster::Finish done;
+                     net::ToyCluster::Finish done;  // tells the node that its worker has finished
                      port.call(done);
                    });
     const JobOver end = node.run();

@@ -29,9 +29,11 @@ class AverageLeaver : public StateMachine {
 
  private:
   const NodeId self_;
-  // Delivers messages reliably and in order, between all remaining and leaving nodes.
+  // Delivers messages reliably and in order, between all remaining and leaving nodes, whose number
+  // is parties(). It starts with 0 messages exchanged, and Kind::average_acked is the message type
+  // of its acknowledgements.
   Streams streams_;
-  MeanAtStart mean_;
+  MeanAtStart mean_;  // this node's part in computing the mean of all replicas
 };
 
 }  // namespace hemiola

@@ -54,6 +54,8 @@ class AverageStateMachine : public StateMachine {
   // changes, while no worker runs.
   void prepare_handover();
 
+  // Handles one event, such as a message, a timer or a call. `out` collects the effects, such as
+  // the messages to send.
   void on(Event& event, Instant now, Outbox& out) override;
 
   // Resumes from a checkpoint, before any event: the workers start from the parameters that were
@@ -65,7 +67,8 @@ class AverageStateMachine : public StateMachine {
   const Strategy& strategy() const { return *strategy_; }
 
  private:
-  // A worker that waits this long causes a warning. kWarningTag identifies the timer for that.
+  // A warning is logged when a worker has waited this long in a StepCall for others to average
+  // with. kWarningTag identifies the timer that checks this.
   static constexpr Duration kLongWait = seconds(10);
   static constexpr uint64_t kWarningTag = 0;
 
@@ -78,16 +81,17 @@ class AverageStateMachine : public StateMachine {
   // Tells other nodes which of this node's workers are idle, and ends the pass once all are.
   void announce_idle(Outbox& out);
   void end_pass(Outbox& out);
-  // Reports that the workers may start. After a membership change it instead begins to compute the
-  // mean, and end_of_mean_at_start() makes that report.
+  // Reports to this node's ClusterStateMachine, which manages the membership, that the workers may
+  // start. After a membership change it instead begins to compute the mean, and
+  // end_of_mean_at_start() makes that report.
   void get_ready(Outbox& out);
   void end_of_mean_at_start(Outbox& out);
   // Begins the exact mean once all workers of this node have asked for it.
   void try_mean(Outbox& out);
   // These complete the workers' MeanCalls: end_mean() after the all-reduce mean_, and end_merge()
   // after Strategy::merge_all(). The scheme `merge`, a variant of local SGD, calls merge_all()
-  // instead of computing the mean. It combines the changes that the nodes have made to their
-  // replicas.
+  // instead of computing the mean. That function combines the changes that the nodes have made to
+  // their replicas.
   void end_mean(Outbox& out);
   void end_merge(Outbox& out);
   // These begin and complete the exact mean of borrowed replicas, which overwrites them.

@@ -15,8 +15,8 @@
 // With fixed assignment (fixed_share), block b belongs to worker b mod P of the P workers, which
 // makes runs reproducible. Only the order of a worker's blocks depends on the seed.
 //
-// Invariant: each pass assigns each block exactly once, except for the blocks that were finished
-// before the set of nodes (the membership) last changed.
+// Invariant: each pass assigns each block exactly once. Blocks that were finished before the set of
+// nodes (the membership) last changed are not assigned again in that pass.
 #pragma once
 
 #include <cstdint>
@@ -67,7 +67,7 @@ class BlockScheduler {
   // may be longer than `most`.
   std::vector<uint32_t> several(WorkerId worker, uint32_t pass, uint64_t seed, uint32_t holds,
                                 uint32_t most);
-  // Whether blocks are left. REQUIRES: the pass is not over.
+  // Whether blocks are left. REQUIRES: some worker has not yet asked for a later pass.
   bool any_left(uint32_t pass) const;
 
  private:
@@ -79,15 +79,18 @@ class BlockScheduler {
   };
   // The blocks of a pass that are left.
   struct Left {
+    // Without a grid: a queue for each node if blocks belong to nodes, and otherwise one for all.
     std::vector<std::deque<uint32_t>> by_node;
-    std::optional<Grid::Left> in_grid;
+    std::optional<Grid::Left> in_grid;  // used instead if there is a grid
     size_t blocks = 0;
 
+    // Removes and returns the first block of the node's queue, or else the last of the longest one.
     uint32_t take(NodeId node);
   };
 
   // Notes which blocks the worker has finished. Returns nullptr if it can get none in this pass.
   Left* begin_request(WorkerId worker, uint32_t pass, uint64_t seed, uint32_t holds);
+  // `blocks` is the desired number of blocks in the stripe.
   std::vector<uint32_t> next_stripe(WorkerId worker, Left& left, uint32_t blocks);
   // The nodes none of whose workers will take another block in this pass.
   NumberSet finished_nodes(uint32_t pass, uint32_t workers_per_node) const;

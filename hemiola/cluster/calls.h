@@ -24,6 +24,7 @@ namespace hemiola {
 
 enum class ClusterOp : uint8_t { begin, next_block, reduce, defer_rebalancing, stop, finish, fail };
 
+// A Call is a worker's request to one of its node's state machines, here the cluster state machine.
 struct ClusterCall : Call {
   explicit ClusterCall(ClusterOp o) : Call(StateMachineId::cluster), op(o) {}
   ClusterOp op;
@@ -51,7 +52,7 @@ struct NextBlock : ClusterCall {
   std::shared_ptr<const BlockPlan> plan;
   uint32_t holds = 0;  // how many blocks of the pass the worker has but has not finished
   uint32_t most = 1;   // the largest number of blocks that it takes at once
-  // The blocks that it has finished since its last call, each with its numeric results.
+  // The blocks that it has finished since its last call, each with results such as its loss.
   std::vector<BlockDone> done;
   // If this is set on the leader, no worker gets another block until all have tried to close the
   // pass. The pass then stays open and the workers may continue it, for example after a checkpoint.
@@ -79,9 +80,9 @@ struct Reduce : ClusterCall {
   std::vector<BlockDone> done;     // as in NextBlock
   std::vector<double> values;      // in: this worker's values; out: the sum
   // The restart points made since the previous pass. A restart point is a saved state of the user's
-  // training program, from which a process that replaces a failed one can continue a loop of that
-  // program (progress_log.h). They are kept only if the call closes a pass, and only worker 0's are
-  // sent, because all workers make the same ones.
+  // training program within one of its loops. A process that replaces a failed one can continue the
+  // loop from there (progress_log.h). The points are kept only if the call closes a pass, and only
+  // worker 0's are sent, because all workers make the same ones.
   std::vector<RestartPoint> restart_points;
 
   PassTotals totals;  // out, if a pass is closed
@@ -105,7 +106,7 @@ struct StopJob : ClusterCall {
 };
 
 // Reports that the worker has done its part of the job. The call returns when all workers of all
-// nodes have made it.
+// nodes have called Finish.
 struct Finish : ClusterCall {
   Finish() : ClusterCall(ClusterOp::finish) {}
 };

@@ -10,7 +10,8 @@
 // job has no such service. The coordinator goes through these phases:
 //
 //   gathering   waits until all of the job's initial nodes have asked to join
-//   connecting  a membership is in force; waits until every node has reported that it is ready
+//   connecting  a membership is in force; waits until every node has reported that it is *ready*:
+//               it has the connections that it needs, and its part of the model
 //   running     the workers train; each new membership leads back to connecting
 //   ending      the other nodes have been told why the job ends; waits for their confirmations
 //   over        its own node is told last, so that nobody mistakes its exit for a failure
@@ -54,9 +55,9 @@ class Coordinator {
   // All members before this node have failed, so it takes their place. exclude() must follow.
   void take_over(const Membership& membership, Duration elapsed, Instant now);
   // When links between nodes fail, a *roll call* asks all members which of their links work
-  // (roll_call.h). Call this if the roll call has not found a set of nodes that may continue. No
-  // membership is proposed until exclude() is called, because a minority must not gain a quorum by
-  // admitting new nodes or by removing old ones after a timeout.
+  // (roll_call.h). Call this when a roll call begins, and if the nodes that it would keep are too
+  // few for a quorum. No membership is proposed until exclude() is called, because a minority must
+  // not gain a quorum by admitting new nodes or by removing old ones after a timeout.
   void hold_membership() { planner_.set_held(true); }
   // Takes the result of a roll call: the nodes to remove, and why. This node may be among them. The
   // result replaces earlier ones that are not yet part of a stored membership.
@@ -66,7 +67,8 @@ class Coordinator {
   // of leaving nodes, or another change is under way. The caller repeats this until the membership
   // changes.
   void rebalance(Instant now, Outbox& out);
-  // Ends the job because machines or links have failed.
+  // Ends the job because machines or links have failed. `reason` describes the error for people,
+  // and `code` classifies it for programs.
   void give_up(const std::string& reason, Instant now, Outbox& out,
                ErrorCode code = ErrorCode::job_failed);
   // Notes that training has begun, because this node's workers have started. The command to start
@@ -100,7 +102,7 @@ class Coordinator {
   }
   // Interrupts the pass, for example for a checkpoint: no blocks are assigned until all workers
   // have finished those that they hold and met in the all-reduce that normally ends a pass. The
-  // pass can then continue (see NextBlock::pauses).
+  // pass can then continue. A worker of this node requests it with NextBlock::pauses (calls.h).
   void pause() { work_.pause(); }
 
   // While this is set, nodes that ask to leave have to wait.
@@ -154,6 +156,8 @@ class Coordinator {
   void remove(NodeId node, const std::string& reason, Instant now, Outbox& out,
               Result otherwise = Result::retryable, ErrorCode code = ErrorCode::job_failed);
   void propose_membership(Instant now, Outbox& out);
+  // Before nodes may leave, every member must have sent a heartbeat since the first of them asked,
+  // so that no state is handed to a node that has failed. `all_heard` is as in on_tick().
   void let_nodes_leave(Instant all_heard, Instant now, Outbox& out);
   void end_after_early_failure(Instant now, Outbox& out);
   void log_absent(Instant now, Outbox& out);
@@ -180,6 +184,7 @@ class Coordinator {
 
   bool defers_departures_ = false;
   std::string shutdown_reason_;  // why the job ends early; empty if it does not
+  // The encoded message that tells the nodes why the job ends.
   Bytes end_message_;
   std::set<NodeId> disconnected_;  // members that cannot be told of the end
   std::set<NodeId> unconfirmed_;   // nodes that have been told, and have not confirmed it

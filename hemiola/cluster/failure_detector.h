@@ -16,7 +16,8 @@
 
 namespace hemiola {
 
-// What a node expects to receive from a peer (heartbeat_plan.h).
+// What a node expects to receive from a peer. In a large job, not all pairs of nodes exchange
+// heartbeats; heartbeat_plan.h decides which do.
 enum class Expectation : uint8_t {
   heartbeats,  // regularly; a long silence is a failure
   answer,      // to a probe (a single ping); without one the peer is overdue, but has not failed
@@ -25,7 +26,7 @@ enum class Expectation : uint8_t {
 
 // What is known of one peer.
 struct PeerHistory {
-  Instant heard;  // when it was last heard, or its link came up
+  Instant heard;  // when it was last heard, or the connection to it was established
   // How long it had been silent at the last warning; 0: no warning since it was heard.
   Duration logged_silence;
   Duration longest;  // the longest gap between its heartbeats; it decays over time

@@ -121,8 +121,8 @@ class Grid {
   using Cell = BySide<uint32_t>;  // the numbers of a block's groups
 
   // Of the free groups in `near` whose intersection with `group` is a block that is left, returns
-  // the one with the most examples left. Here and below, `near` holds the groups among which the
-  // worker may choose.
+  // the one with the most examples left. `group` is of kept_side_. Here and in choose_free(),
+  // `near` holds the groups of changing_side_ among which the worker may choose.
   std::optional<uint32_t> fullest(const Left& left, uint32_t group, const NumberSet& near) const;
   // Redistributes the rows among the nodes in proportion to their measured speeds.
   void rebalance_rows();
@@ -149,7 +149,7 @@ class Grid {
   // to be worth taking.
   NumberSet rows_to_take(const Left& left, const NumberSet& away, double own,
                          double slower_than) const;
-  // Looks for a block although one or both of its groups are in use.
+  // Looks for a block in the rows `near`, although one or both of its groups are in use.
   std::optional<Cell> choose_shared(const Left& left, const NumberSet& near) const;
   // Whether this group of kept_side_ has a block left whose other group is at the same node.
   bool needed_where_it_is(const Left& left, uint32_t group) const;

@@ -29,8 +29,8 @@ class Invariants {
   void born(NodeId node) { ended_.erase(node); }
   // The node has adopted a membership (the list of the job's nodes).
   std::string viewed(NodeId node, const Membership& membership);
-  // The node's workers have started, after it has connected to `links` peers. With `on_demand`, a
-  // node opens its other connections only when it needs them, so `links` only has to be at least 1.
+  // The node's workers have started, after it has connected to `links` peers. These must be all
+  // other nodes. With `on_demand` one is enough, because further connections are opened as needed.
   std::string started(NodeId node, size_t links, bool on_demand);
   // The node has learnt that the job is over.
   std::string ended(NodeId node, const JobOver& over);
@@ -92,7 +92,7 @@ class Harness {
   // Tells the node that it has loaded its data, or has failed to if `error` is not empty.
   void prepare(uint32_t node, std::string error) { run(node, Prepared{std::move(error)}); }
   // Hands the node a *notice*, which is a message from one of a node's state machines to the
-  // others.
+  // others. A real node has several, but here it has only the cluster state machine.
   void inject_notice(uint32_t node, Notice notice);
   // Changes messages as they are sent.
   void tamper(std::function<void(Envelope&)> change) { tamper_ = std::move(change); }
@@ -120,7 +120,7 @@ class Harness {
     bool started = false;
     std::optional<JobOver> over;
     std::set<uint32_t> links;
-    std::set<uint32_t> ever_linked;
+    std::set<uint32_t> ever_linked;  // also has the peers whose connection has been lost
   };
   struct Timer {
     Instant when;
@@ -141,6 +141,7 @@ class Harness {
   void run(uint32_t node, Event event);
   void carry_out(uint32_t node, Outbox& out);
   void told(uint32_t node, const Notice& notice);  // logs and checks a notice
+  // Marks a worker's request as complete, and logs and checks its result.
   void completed_call(Call& call);
   void dial(uint32_t from, uint32_t to);              // opens a connection
   void close(uint32_t node, const std::string& why);  // closes all connections of the node

@@ -39,13 +39,14 @@ class HeartbeatPlan {
   explicit HeartbeatPlan(const ClusterOptions& options) : options_(options) {}
 
   // Whether a job with this membership is ever calm. Membership::parties() counts the members and
-  // the nodes that are just leaving the job.
+  // the nodes that are in the process of leaving the job. A job that is not configured to survive
+  // failures of nodes is always on alert.
   bool is_large(const Membership& membership) const {
     return options_.survives_failures && membership.parties() > options_.most_nodes_always_alert;
   }
 
   // On the leader: some link is overdue or has failed. The alert outlasts that, because a node that
-  // has just begun to watch a link needs some heartbeats to find it overdue.
+  // has just begun to expect heartbeats on a link needs some heartbeat periods to find it overdue.
   void note_trouble(Instant now) {
     alert_until_ = now + Duration{kHeartbeatsOfAlert * options_.heartbeat.ns};
   }

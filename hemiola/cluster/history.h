@@ -28,7 +28,8 @@ class History {
     // Blocks (parts of the training data) that were unfinished when a membership ended, and were
     // assigned again. If the leader has failed, only the blocks of the surviving nodes are counted.
     uint64_t blocks_again = 0;
-    // How many rows of failed nodes were restored from backups, from a checkpoint, and so on.
+    // How many rows of failed nodes were restored from backups or from a checkpoint, or were reset
+    // to their initial values.
     RowsRecovered rows;
   };
   const Counts& counts() const { return counts_; }

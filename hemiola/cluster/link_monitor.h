@@ -20,7 +20,8 @@ namespace hemiola {
 
 class LinkMonitor {
  public:
-  // The arguments must outlive this. `membership` is always the node's current one.
+  // The arguments must outlive this. `membership` is always the node's current one. `options`
+  // has this node's id and the timeouts, and `detector` notices peers that have gone silent.
   LinkMonitor(const ClusterOptions& options, const Membership& membership,
               const FailureDetector& detector)
       : options_(options), membership_(membership), links_(options, detector) {}
@@ -60,8 +61,9 @@ class LinkMonitor {
   // `recovered` says that a failed link works again.
   void begin_round(uint64_t heartbeat, bool recovered, Instant now);
   void end_roll_call();
-  // Chooses who stays, or returns nullopt if it is too early. `own` is from review(). `has_state`
-  // says that this node has the model, or that training has not begun. REQUIRES: holds_roll_call().
+  // Chooses who stays. Returns nullopt while answers are missing, or while the roll call waits to
+  // see whether more links fail or recover. `own` is from review(). `has_state` says that this node
+  // has the model, or that training has not begun. REQUIRES: holds_roll_call().
   std::optional<Survivors> decide(const LinkReport& own, bool has_state, Instant now);
   // Why each of the removed nodes is removed, for the log.
   std::map<NodeId, std::string> reasons_for(const Survivors& survivors,

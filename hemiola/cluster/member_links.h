@@ -35,11 +35,11 @@ class MemberLinks {
   // Why this node does not hear a member, from the weakest to the strongest evidence that the
   // member's process has ended.
   enum class Cause : uint8_t {
-    not_opened,  // the link is being opened on demand; the member may have trained without it
+    not_opened,  // the link is being opened on demand; the member may be training all the same
     never_connected,
     silent,   // the member has sent nothing for too long
     broken,   // the connection timed out or failed at this end
-    closed,   // by the other end: its process has ended, unless a firewall forged that
+    closed,   // by the other end: its process has ended, unless a firewall closed it
     replaced  // another process answers in its place, so it has certainly ended
   };
   // Describes a member that this node does not hear, which is called *lost*.
@@ -49,7 +49,7 @@ class MemberLinks {
     Instant since;
   };
 
-  // Both arguments must outlive this.
+  // `detector` says which peers' heartbeats are missing. Both arguments must outlive this.
   MemberLinks(const ClusterOptions& options, const FailureDetector& detector)
       : options_(options), detector_(detector) {}
 
@@ -62,7 +62,7 @@ class MemberLinks {
   const std::set<NodeId>& unopened() const { return unopened_; }
   // This node begins to connect to such a member.
   void begin_opening(NodeId member, Instant now);
-  void forget(NodeId member);
+  void forget(NodeId member);  // drops its Loss, its report and its entry in unopened()
   // The members begin to train, so from now on this membership determines which node holds each row
   // of the model, and which holds the row's backup (a second copy).
   void begin_work(const Membership& membership) { recent_rings_ = {membership.members}; }
@@ -93,7 +93,8 @@ class MemberLinks {
   // True if this node has lost no member, and no peer reports a bad link. Heartbeats that are
   // merely overdue at this node do not count.
   bool all_good() const { return losses_.empty() && reports_.empty(); }
-  // True if this node or any peer reports a link as overdue, failed, or being opened.
+  // True if this node or any peer reports a link as overdue, failed, or being opened. `own` is the
+  // result of report().
   bool any_in_doubt(const LinkReport& own) const;
   // This node's own report.
   LinkReport report(const Membership& membership, Instant now) const;

@@ -42,14 +42,14 @@ class MembershipPlanner {
   void propose_rebalancing(Instant now, Outbox& out);
   bool is_pending() const { return proposed_at_.has_value(); }
   bool is_blocked() const { return is_pending() || held_; }
-  // While `held` is true, nothing is proposed. The coordinator sets it while it is undecided which
-  // nodes must be removed.
+  // While `held` is true, nothing is proposed. The coordinator sets it until the set of nodes to
+  // remove has been decided.
   void set_held(bool held) { held_ = held; }
   // Forgets a proposal that has been pending for so long that the membership store may have missed
   // it. Returns true if there was one.
   bool expire_proposal(Instant now);
 
-  // The nodes that have asked to join, and are not members yet.
+  // The nodes that have asked to join, and are not members yet, each with its request.
   const std::map<NodeId, Join>& joining() const { return joining_; }
   // Both return true if the set of joining nodes has changed.
   bool add_joining(NodeId node, const Join& join) {
@@ -84,7 +84,7 @@ class MembershipPlanner {
   struct Departure {
     std::vector<NodeId> leaving;
     size_t staying = 0;     // the number of members that remain
-    Instant first_request;  // when the oldest open request to leave was made
+    Instant first_request;  // when the oldest pending request to leave was made
   };
   // The nodes that have asked to leave and need not wait any longer, if there are any. Requests are
   // collected for a short time, so that nodes leave together. They leave only after approve().
@@ -111,7 +111,7 @@ class MembershipPlanner {
   std::set<NodeId> interrupted_;
   std::map<NodeId, LeaveRequest> leave_requests_;
   std::set<NodeId> approved_to_leave_;
-  bool logged_rebalancing_ = false;
+  bool logged_rebalancing_ = false;     // propose_rebalancing() has logged under this membership
   bool held_ = false;                   // set while a roll call is undecided
   std::optional<Instant> proposed_at_;  // while a proposal is pending
 };

@@ -34,11 +34,12 @@ namespace hemiola {
 // training program has declared, such as its model. It is 0 if these are not known.
 struct DataFingerprint {
   uint64_t digest = 0;
-  uint64_t examples = 0;
+  uint64_t examples = 0;  // training examples in one epoch
   // A node runs each of its protocols, such as that of the parameter server, as a state machine.
-  // This many of them must be ready before work starts (ClusterOptions::state_machines). The field
-  // is set if the node has chosen how to synchronise the model only after loading its data, and
-  // shows whether two nodes have chosen differently.
+  // This many of them keep the model. Before work starts, each must report that workers can use its
+  // parameters (ClusterOptions::state_machines). The field is set if the node has chosen how to
+  // synchronise the model only after loading its data, and shows whether two nodes have chosen
+  // differently.
   uint64_t state_machines = 0;
 };
 
@@ -67,9 +68,9 @@ struct Join {
 // leader → all: the membership, as encode_membership() writes it (core/membership.h).
 
 // node → leader: the node has the links that it needs, and has its part of the model. The message
-// carries its record of finished work (`progress_log`), the number of blocks that its workers left
-// unfinished (`blocks_again`), and how many of the failed nodes' rows of parameters it has
-// recovered (`rows`).
+// carries its record of finished work (`progress_log`), the number of blocks that its workers had
+// received but not finished when the membership changed (`blocks_again`), and how many of the
+// failed nodes' rows of parameters it has recovered (`rows`).
 // leader → all (as Start): all nodes are ready, and work continues from this progress log.
 struct Ready {
   ProgressLog progress_log;
@@ -119,7 +120,9 @@ struct Heartbeat {
   uint64_t instance = 0;
   bool shutting_down = false;    // the job is shutting down, so no more blocks are assigned
   bool is_loading_data = false;  // the sender is still loading its data
-  Duration waited;               // the mean over the sender's workers of their total waiting time
+  // How long a worker of the sender has been blocked so far in total, for example waiting for
+  // other workers. It is the mean over the sender's workers.
+  Duration waited;
   LinkReport links;
   bool roll_call = false;  // asks the receiver for a heartbeat at once (roll_call.h)
   uint64_t answers = 0;    // the number of the heartbeat that asked for this one; 0: none did
@@ -147,7 +150,7 @@ struct Failed {
   };
   What what{};
   uint32_t subject = 0;  // the number of a worker or a node, depending on `what`
-  std::string text;
+  std::string text;      // describes the failure to the user
   ErrorCode code = ErrorCode::job_failed;
 
   bool of_worker() const { return what == What::worker || what == What::alone; }

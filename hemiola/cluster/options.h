@@ -67,9 +67,9 @@ struct ClusterOptions {
   Duration heartbeat = milliseconds(250);
   // A job is *on alert* while every node sends heartbeats to every other. With up to this many
   // nodes it always is. In a larger job, most links are opened on demand (peer_connections.h), and
-  // the job is on alert only while something is wrong, such as a failed link or an overdue answer.
-  // At other times each node exchanges heartbeats with the leader, and probes a few other nodes in
-  // turn (heartbeat_plan.h).
+  // the job is on alert only while something is wrong, such as a failed link or an unanswered
+  // probe (ping). At other times each node exchanges heartbeats with the leader, and probes a few
+  // other nodes in turn (heartbeat_plan.h).
   uint32_t most_nodes_always_alert = 8;
   Duration silence_warn = seconds(3);     // log a peer's silence after this,
   Duration silence_repeat = seconds(10);  // and log it again after this
@@ -94,8 +94,8 @@ struct ClusterOptions {
   // How long a failed link may take to recover if both its ends are running.
   Duration link_patience = seconds(1);
   Duration connect_patience = seconds(10);  // how long the first connection to a peer may take
-  // How many of this node's other state machines, such as that of the parameter server, must report
-  // that they are ready before work starts.
+  // How many of this node's other state machines, such as that of the parameter server, keep the
+  // model. Before work starts, each must report that workers can use its parameters.
   uint32_t state_machines = 0;
   // The node is still loading its training data when it starts, and signals with a Prepared event
   // that it has finished.

@@ -2,7 +2,7 @@
 // is the connection between two nodes of the job. MemberLinks (member_links.h) tracks the links
 // that this node has not needed yet.
 //
-// In a small job all nodes connect to each other before the work begins. In a large one, which by
+// In a small job all nodes connect to each other before training begins. In a large one, which by
 // default has more than eight nodes (heartbeat_plan.h), they connect only to the *leader*, the node
 // that coordinates the job. The other links are *unopened* until they are needed. Either end opens
 // such a link when it has a first message for the other (core/unopened_links.h), and all of them

@@ -44,8 +44,8 @@ struct RestartPoint {
   uint32_t pass = 0;  // the first pass after the point
   // The loop's variables, encoded. They replace those of the loop's previous point.
   std::string state;
-  // The times and metrics of epochs, encoded. They are appended to those of the loop's previous
-  // point.
+  // The times and metrics of the epochs that no earlier point has recorded, encoded. They are
+  // appended to those of the loop's previous point.
   std::string records;
 
   bool operator==(const RestartPoint&) const = default;
@@ -90,9 +90,9 @@ class ProgressLog {
 
   // Records a finished block, unless `pass` is not the current one or the block is known already.
   void add(uint32_t pass, const BlockDone& done);
-  // Replaces the older point `old` of the same loop, if there is one: forgets the totals, and the
-  // restart points of inner loops, for the passes in [old.pass, point.pass), and appends
-  // point.records to old.records.
+  // Stores `point`. If the same loop already has a point, called `old` here, `point` replaces it.
+  // The log then forgets the totals, and the restart points of inner loops, for the passes in
+  // [old.pass, point.pass), and appends point.records to old.records.
   void add(const RestartPoint& point);
   // Adds what another node knows. The log at the later pass wins; if both are at the same pass, the
   // result has the finished blocks of both.

@@ -6,8 +6,8 @@
 // itself. So the most senior node that can be reached (the earliest in the membership, usually the
 // leader) first holds a roll call: its heartbeats ask for an immediate answer, and each answer
 // shows that the link works in both directions and carries the peer's LinkReport, which lists its
-// links that do not work. When every member has answered or counts as failed, choose_survivors()
-// picks the next membership. After a crash this takes one round trip.
+// links that do not work. When every member has answered or its link has failed,
+// choose_survivors() picks the next membership. After a crash this takes one round trip.
 //
 // These rules keep outdated or incomplete reports from evicting healthy nodes:
 //  - Whenever the set of its own failed links changes, the *caller* (the node that holds the roll
@@ -23,17 +23,19 @@
 //    previous membership may hide that others still reach that neighbour.
 //  - It does not choose between the two ends of a failed link while other links are still being
 //    opened (peer_connections.h), because those may fail too and show which end is at fault.
-//  - Before it removes both a node and the holder of its backups, it gives them longer to return.
-//    It waits equally long if a link whose state it does not know may later force it to remove
-//    such a pair.
+//  - Before it removes both a node and the holder of its backups, it gives them 10 seconds to
+//    return. It waits equally long if a link whose state it does not know may later force it to
+//    remove such a pair.
 //  - One side of a network partition may continue only with a quorum: at least half of the members
 //    that may be running. Members that closed or refused their connections count as not running,
 //    but a firewall can cause the same symptoms. A side that has a quorum only because it leaves
-//    out such members therefore waits longer, so that the true majority can be the first to propose
-//    its membership to the membership store, an external service that accepts only the first of
-//    several competing proposals.
-//  - A caller that has just joined and does not have the model yet waits longer too, so that a node
-//    that has the model can propose first. Otherwise it might remove the model's only holder.
+//    out such members therefore waits 3 seconds, so that the true majority can be the first to
+//    propose its membership to the membership store, an external service that accepts only the
+//    first of several competing proposals.
+//  - A caller that has just joined and does not have the model yet waits 3 seconds too, so that a
+//    node that has the model can propose first. Otherwise it might remove the model's only holder.
+//
+// The waiting times of the last three rules add up, and apply only with a membership store.
 #pragma once
 
 #include <optional>

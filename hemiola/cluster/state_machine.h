@@ -31,9 +31,10 @@
 //
 // The rows of the model's parameter tables (matrices) are divided among the nodes. They are
 // *rebalanced*, so that each node owns a fair share again, only when a new membership begins. When
-// the tables are ready for that (the notice RebalanceReady), the leader proposes a membership with
-// the same members. That is never urgent, so it waits during another change of the membership or a
-// shutdown, or while the membership cannot be stored. Any other membership replaces it.
+// rows have been copied to the nodes that should own them (the notice RebalanceReady), the leader
+// proposes a membership with the same members. That is never urgent, so it waits during another
+// change of the membership or a shutdown, or while the membership cannot be stored. If another
+// membership begins first, the rebalancing is no longer pending.
 //
 // The leader decides why a job ends, so that all nodes give the same reason. Other nodes report
 // what they observe and wait briefly for its answer. A node ends on its own only if it has lost the
@@ -99,8 +100,8 @@ class ClusterStateMachine : public StateMachine {
   // Sets ClusterOptions::busy_allowance, the time for which a healthy node may be too busy to send
   // heartbeats. It depends on the size of the model, and so is not known at first.
   void set_busy_allowance(Duration time) { options_.busy_allowance = time; }
-  // Sets how long this node's workers have waited for others so far, on average. Heartbeats carry
-  // the value to the leader.
+  // Sets the total time that a worker of this node has waited for other workers so far, averaged
+  // over the node's workers. Heartbeats carry the value to the leader.
   void set_waited(Duration own) { status_.set_waited(options_.self, own); }
   // How long the workers of each member have waited. Empty unless this node is the leader and the
   // workers are running.
@@ -113,10 +114,11 @@ class ClusterStateMachine : public StateMachine {
   // Such a node lets the others decide first who is removed (roll_call.h).
   void set_model_check(std::function<bool()> lacks_model) { lacks_model_ = std::move(lacks_model); }
   // Sets the record of finished work from which the job resumes. Call it before the first event. If
-  // the node has other state machines that must become ready before work starts
-  // (ClusterOptions::state_machines), it may instead be called from NodeCore's on_renew, the
-  // callback that recreates them for a new membership.
-  // REQUIRES: this node has not reported that it is ready under the current membership.
+  // the node has other state machines that must be initialised before work starts
+  // (ClusterOptions::state_machines), it may instead be called from the callback that
+  // recreates them for a new membership (NodeCore::on_renew in core/node_core.h).
+  // REQUIRES: this node has not reported that it is ready to start work under the current
+  // membership.
   void resume_from(ProgressLog log) { calls_.resume_from(std::move(log)); }
 
  private:
@@ -139,16 +141,16 @@ class ClusterStateMachine : public StateMachine {
   // How far this node has come towards starting work under the current membership.
   struct Readiness {
     bool connected = false;       // Connected has been emitted
-    uint32_t state_machines = 0;  // how many of the node's other state machines are ready
-    Ready message;                // tells the leader that this node is ready
+    uint32_t state_machines = 0;  // how many of the node's other state machines are ready for work
+    Ready message;                // tells the leader that this node is ready for work
     bool sent = false;            // `message` has been sent
   };
   // On the leader, under the current membership.
   struct Rebalancing {
     bool wanted = false;  // RebalanceReady has arrived
-    int deferrals = 0;    // calls that postpone it and are still in force (DeferRebalancing)
+    int deferrals = 0;    // DeferRebalancing calls that still postpone the rebalancing
   };
-  // A failure with which this node ends if nothing else has happened by the deadline.
+  // A failure that this node will report, or will end with, if it is still waiting at the deadline.
   struct PendingFailure {
     Failed failed;
     Instant deadline;
@@ -271,10 +273,11 @@ class ClusterStateMachine : public StateMachine {
 
   std::optional<Blocked> blocked_;
   std::optional<BlockedJob> blocked_job_;
-  std::optional<LeaveAsked> leave_request_;
+  std::optional<LeaveAsked> leave_request_;  // asks this node, or the whole job, to shut down
   bool defers_departures_ = false;
   std::function<bool()> lacks_model_ = [] { return false; };
-  std::optional<PendingFailure> load_failure_;      // not yet reported, for lack of a connection
+  // A failure to load the data that has not been reported yet, such as for lack of a connection.
+  std::optional<PendingFailure> load_failure_;
   std::optional<PendingFailure> reported_failure_;  // awaits the leader's answer
 };
 

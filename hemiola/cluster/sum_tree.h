@@ -44,7 +44,7 @@ struct TreePosition {
 // to send into `out`.
 class SumTree {
  public:
-  // A node that is not a member takes no part.
+  // A node that is not a member is outside of the tree.
   SumTree(NodeId self, const Membership& membership);
 
   NodeId parent() const { return parent_; }
@@ -68,7 +68,7 @@ class SumTree {
   // Parts whose sum has not come back yet. They are kept only if the parent is not the leader.
   std::vector<ReducePart> unanswered_;
   bool parent_is_leader_ = true;
-  std::optional<Bytes> latest_sum_;
+  std::optional<Bytes> latest_sum_;  // the `body` of the last pass_down(), for resending
 };
 
 }  // namespace hemiola

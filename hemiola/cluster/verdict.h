@@ -30,8 +30,9 @@ struct Verdict {
   std::optional<NodeId> gone = std::nullopt;
 };
 
-// The node `from` reports the failure, and the node `judge` decides. The reason names `from` only
-// if the two differ.
+// The node `from` reports the failure in the message `failed`, and the node `judge` decides. If a
+// link broke, or a node was silent or sent an invalid message, the reason names `from` as the
+// witness only if it differs from `judge`.
 Verdict judge_failure(const Failed& failed, NodeId from, NodeId judge);
 
 // True if machines or links have failed rather than the job, so that it may succeed when restarted.
@@ -44,7 +45,7 @@ std::string judge_data(NodeId node, const DataFingerprint& there, NodeId self,
                        const DataFingerprint& here);
 
 // The verdict if the nodes in `missing` have not joined in time. Its reason names them, and says
-// how many nodes have joined.
+// how many nodes have joined. Here and below, `options` has the time limit (join_timeout).
 Verdict judge_absence(std::span<const NodeId> missing, const ClusterOptions& options);
 
 // The verdict if all nodes have joined, but those in `missing` could not connect to all others in

@@ -52,7 +52,7 @@ class WorkCoordinator {
 
   // These return an error that must end the job, or an empty string. A *plan* says how the data of
   // a pass are divided into blocks. A WantBlock is a worker's request for blocks, and a ReducePart
-  // is the contribution of some consecutive workers to a sum.
+  // is the contribution of some consecutive workers to a sum. `out` collects the messages to send.
   [[nodiscard]] std::string on_plan(uint32_t pass, std::shared_ptr<const BlockPlan> plan,
                                     Outbox& out);
   [[nodiscard]] std::string on_want_block(const WantBlock& want, Outbox& out);
@@ -83,7 +83,9 @@ class WorkCoordinator {
   BlockScheduler& scheduler() { return schedulers_.at(recent_plans_.back()); }
   bool knows_plan_of(uint32_t pass) const { return planned_pass_ && *planned_pass_ >= pass; }
   void refuse_block(const WantBlock& want, Outbox& out);
+  // Sends out the result of a complete sum, unless reports of finished blocks are still missing.
   void announce_sum_if_due(Instant now, Outbox& out);
+  // The workers that seem not to have contributed to this sum yet.
   std::vector<WorkerId> late_workers(const Reducer::Waiting& sum) const;
 
   const ClusterOptions& options_;
@@ -111,7 +113,8 @@ class WorkCoordinator {
   bool stopping_ = false;
 
   // Sums are passed up a tree of nodes whose root is the leader (sum_tree.h). This adds up the
-  // contributions of the leader's own workers and of its children in that tree.
+  // contributions of the leader's own workers and of its children in that tree. It expects 0
+  // workers until it is replaced by one for the current membership.
   Reducer reducer_{0};
   std::optional<ReducePart> complete_sum_;  // while it waits for reports of finished blocks
   // Each contribution to a sum says how many BlocksDone messages (reports of finished blocks) were

@@ -89,7 +89,7 @@ class WorkerCalls {
 
   NodeId leader() const { return membership_.members[0].node; }
   // Adds finished blocks to the progress log, and reports them to the leader and to the second node
-  // of the membership.
+  // of the membership, which records them in case the leader fails.
   void report_done(uint32_t pass, std::vector<BlockDone>& done, Outbox& out);
   std::string describe_wait(const ClusterCall& call, const Heartbeat& leader_status) const;
 
@@ -97,8 +97,8 @@ class WorkerCalls {
   const Membership& membership_;
 
   ProgressLog log_;
-  ProgressLog resumed_log_;   // what was done before the job was resumed
-  ProgressLog log_at_start_;  // what was done when work began under this membership
+  ProgressLog resumed_log_;   // the work finished before the job was resumed
+  ProgressLog log_at_start_;  // the work finished before the last start_work()
   std::set<uint32_t> unfinished_blocks_;
   uint32_t block_reports_ = 0;  // BlocksDone messages since the last contribution to a sum
 

@@ -17,9 +17,10 @@ inline const char* const kCodecs[] = {
     "none",      "bf16", "quantise(2, 256)", "quantise(4, 512)", "quantise(8, 512)",
     "topk(0.1)", "sign", "lowrank(2)"};
 
-// Vector lengths around the sizes at which the codecs' inner loops switch to other code: the sizes
-// of SIMD registers, of the blocks of values whose bits are packed together, and of buckets (the
-// values that share a scale).
+// The vector lengths to test. The codecs process values in groups, and a partial group takes a
+// different code path, so most lengths are at or near a multiple of a group's size. The groups are
+// SIMD registers, blocks of values whose bits are packed together, and buckets (the values that
+// share a scale).
 inline const size_t kLengths[] = {0,   1,   2,   3,   7,    8,    15,   16,   17,   31,  32,  33,
                                   63,  64,  65,  100, 127,  128,  129,  255,  256,  257, 511, 512,
                                   513, 640, 767, 768, 1000, 1023, 1024, 1025, 2049, 5000};
@@ -34,7 +35,7 @@ inline std::vector<float> normal_vector(size_t n, uint64_t seed) {
 using Message = std::vector<std::byte>;
 
 inline Message encoded(const Codec& codec, std::span<const float> x, uint64_t seed = 1) {
-  CodecMemory memory;
+  CodecMemory memory;  // state that an encoder keeps between messages; here it starts empty
   Random random(seed);
   Message message(codec.bytes_for(x.size()));
   message.resize(codec.encode(x, memory, random, message));
@@ -42,8 +43,8 @@ inline Message encoded(const Codec& codec, std::span<const float> x, uint64_t se
 }
 
 inline std::vector<float> decoded(const Codec& codec, const Message& message, size_t n) {
-  std::vector<float> out(n, 7.0f);
-  const Refusal refused = codec.decode(message, out);
+  std::vector<float> out(n, 7.0f);                     // 7 is arbitrary; decode() overwrites it
+  const Refusal refused = codec.decode(message, out);  // an error text; empty on success
   if (!refused.empty()) throw std::runtime_error(std::string(refused));
   return out;
 }

@@ -28,13 +28,14 @@ class ErrorFeedback {
   size_t encode(std::span<const float> x, Random& random, std::span<std::byte> out);
 
   // Adds the residual, multiplied by `times`, to x, and clears the residual. Set `unsent` if the
-  // last message was encoded but has not taken effect. The residual from before that message is
-  // then added instead.
+  // last message was encoded but will never be applied to the model. The residual from before that
+  // message is then added instead.
   void drain_residual(std::span<float> x, float times, bool unsent);
 
   // Empty before the first message.
   std::span<const float> residual() const { return residual_; }
-  // What the codec itself remembers from one message to the next.
+  // What the codec itself remembers from one message to the next, such as the factors with which a
+  // low-rank codec begins its next approximation.
   const CodecMemory& memory() const { return memory_; }
 
   // Restores the state from a checkpoint.

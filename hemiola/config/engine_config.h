@@ -31,7 +31,7 @@ struct ConnectionOptions {
   // The membership (the current set of nodes) can be stored in etcd or in `membership_dir`, a
   // folder on a shared file system. Without either, the launcher that has started the nodes, or
   // node 0, stores it.
-  net::EtcdAccess etcd;
+  net::EtcdAccess etcd;  // the addresses of the etcd servers, and the TLS files for them
   std::string membership_dir;
   net::TlsSettings tls;
 };

@@ -16,8 +16,8 @@ namespace hemiola {
 struct ResumeFlags {
   std::string path;    // empty: nothing to resume
   uint32_t epoch = 0;  // the number of epochs that were complete at the checkpoint
-  // The number of workers for which the training data were divided into units of work. The resumed
-  // run keeps that division.
+  // The number of workers for which the training data were divided into blocks, the units of work
+  // that are assigned to workers. The resumed run keeps that division.
   uint32_t planned_workers = 0;
   // The checkpoints in this run's checkpoint folder are numbered. `number` is the one to resume
   // from, and `last` is the newest one. If they differ, the newer ones are damaged. Both are 0 when
@@ -28,13 +28,13 @@ struct ResumeFlags {
 };
 
 struct Flags {
-  // Which run this is. One process decides it for all nodes of the job (runtime/run_choice.h).
+  // Which run this is. The supervisor, or node 0 if there is none, decides it for all nodes.
   std::string run_folder;  // the directory for its checkpoints and results; empty: it has none
   // Whether the user has specified `run_folder`. If so, this node uses it even if other nodes have
   // chosen a different one.
   bool folder_is_explicit = false;
-  // The run's random id, by which a node recognises the run's folder. If it is empty, no folder has
-  // been set up for the nodes to share.
+  // The run's random id, by which a node recognises the run's folder. It is empty if no folder has
+  // been created for the run, or if this node has not been told of it yet.
   std::string run_id;
   // An error message if the run cannot begin. Nodes that join a running job ignore it.
   std::string refusal;

@@ -48,9 +48,9 @@ struct SyncOptions {
   // Whether the scheme averages replicas of the whole model instead of sharing rows of tables.
   bool averages() const { return scheme->average.has_value(); }
   // Whether whole partitions (groups of rows) move to the node that works on them next (the
-  // placement "rotate"). If `placements` is not empty, this is true if any of its entries is
-  // "rotate", and `placement` is ignored. That is accurate for a model with one table; with more,
-  // ask placement_of() for each table.
+  // placement "rotate"). If `placements` has entries, only they count, and the result is whether
+  // any of them is "rotate". That is accurate for a model with one table; with more, ask
+  // placement_of() for each table.
   bool rotates() const;
   size_t cache_bytes() const { return static_cast<size_t>(cache_mb * (1 << 20)); }
   StalenessRule staleness_of(const std::string& table) const;

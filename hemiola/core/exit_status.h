@@ -48,6 +48,7 @@ inline ErrorCode code_of(const JobOver& over) {
 }
 
 // The exit code of a process that a user or an external launcher, such as Slurm, has started.
+// exit_code() is from hemiola/error.h, and gives the exit code for each ErrorCode.
 inline int exit_status(const JobOver& over) {
   if (over.ok) return job_finished(over) ? kDoneStatus : kEarlyStatus;
   const bool again = over.early || over.fenced || exit_code(over.code) == kAgainStatus;

@@ -31,7 +31,8 @@ enum class StateMachineId : uint8_t {
   record = 6    // performance measurements for the job's report (record/state_machine.h)
 };
 
-// Whether a state machine keeps its timers when the set of nodes changes.
+// Whether a state machine keeps its timers when the set of nodes changes. The timers of all other
+// state machines are cancelled then.
 constexpr bool keeps_timers(StateMachineId id) {
   return id == StateMachineId::cluster || id == StateMachineId::record;
 }
@@ -44,7 +45,7 @@ enum class Kind : uint16_t {
   // part of the training data that is assigned to one worker.
   join = 0x0101,         // a node asks to join the job
   membership = 0x0102,   // the leader's list of the job's nodes
-  ready = 0x0103,        // a node has its links and its part of the model
+  ready = 0x0103,        // a node has its links to its peers, and its part of the model
   start = 0x0104,        // all nodes are ready, so work continues
   heartbeat = 0x0105,    // the sender is alive
   failed = 0x0106,       // a node reports a failure that may end the job
@@ -94,7 +95,7 @@ enum class Kind : uint16_t {
   block_mean = 0x0345,    // a group's mean of a block, for the other group
   regroup = 0x0346,       // a new division into groups, for the first worker of each group
   speeds = 0x0347,        // the step time of each member
-  drained = 0x0348,       // tells a member that has run out of data that nothing is in flight
+  drained = 0x0348,       // to a member out of data: its group has no averaging under way
   regrouped = 0x034a,     // the new division into groups, for the members
 
   // File transfer: a request and its answer (transfer/calls.h).
@@ -102,7 +103,8 @@ enum class Kind : uint16_t {
   give_file = 0x0402,
 
   // Synchronous steps, whose micro-batches the leader assigns to the nodes (steps/messages.h). The
-  // state of a node is its model and its optimiser.
+  // state of a node is its model and its optimiser. In a local step, each node trains its own
+  // replica without waiting for the others.
   steps_acked = 0x0501,           // only acknowledges messages
   step_status = 0x0502,           // how far a node has come, after the set of nodes has changed
   open_step = 0x0503,             // the job is now working on this step
@@ -123,8 +125,8 @@ enum class Kind : uint16_t {
   state_chunk = 0x0531,           // a piece of that state
   state_chunk_received = 0x0532,  // confirms a piece
   state_received = 0x0533,        // the node has the whole state
-  local_step_begun = 0x0540,      // a node has reached a step that it takes on its own replica
-  local_step_plan = 0x0541,       // the node's micro-batches in such a step
+  local_step_begun = 0x0540,      // a node has reached a local step
+  local_step_plan = 0x0541,       // the node's micro-batches in a local step
 
   // Collects the measurements of all nodes, and synchronises their clocks (record/state_machine.h).
   process_record = 0x0601,  // all measurements of one process
@@ -152,7 +154,7 @@ struct Cause {
 
   NodeId node;
   uint16_t worker = kNone;  // the lower bits of its WorkerId
-  Instant time;             // of the request, on the clock of the node that has this object
+  Instant time;             // of the request, on the local clock, even if `node` is another node
 };
 
 // When a message was sent, and its Cause, in a form that another node can read.

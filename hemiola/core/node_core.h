@@ -79,6 +79,7 @@ class NodeCore {
   Generation generation() const { return membership_.generation; }
 
  private:
+  // The most messages of later generations that are kept. Further ones are dropped.
   static constexpr size_t kMaxEarlyMessages = 100'000;
 
   void handle(Event& event, Instant now, Outbox& out);
@@ -86,6 +87,8 @@ class NodeCore {
   void notice(const Notice& notice, Instant now, Outbox& out);
   void deliver(Event& event, Instant now, Outbox& out);
   void arrived(MessageArrived& arrived, Instant now, Outbox& out);
+  // These pass an event to all state machines, or to one. The third translates between NodeIds and
+  // positions.
   void dispatch_to_all(Event& event, Instant now, Outbox& out);
   void dispatch(StateMachineId target, Event& event, Instant now, Outbox& out);
   void dispatch_to_shared_state(StateMachine& machine, Event& event, Instant now, Outbox& out);
@@ -110,7 +113,7 @@ class NodeCore {
   std::function<void(const Membership&)> renew_;
   std::vector<Envelope> early_messages_;  // messages of later generations
   UnopenedLinks unopened_links_;
-  std::array<std::unique_ptr<StateMachine>, 7> machines_;
+  std::array<std::unique_ptr<StateMachine>, 7> machines_;  // by StateMachineId
   EventObserver* observer_ = nullptr;
 };
 

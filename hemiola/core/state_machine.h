@@ -35,8 +35,9 @@ namespace hemiola {
 inline constexpr WorkerId kNoWorker{UINT32_MAX};
 
 // A request of a worker to a state machine. Each protocol derives its calls from this type (see
-// cluster/calls.h). The worker owns the call, but from WorkerPort::post() until it is done only the
-// state machine may access it and its buffers.
+// cluster/calls.h). The worker submits a call with post() and waits for it with wait(), which are
+// methods of WorkerPort, its interface to the driver. The worker owns the call, but from post()
+// until it is done only the state machine may access it and its buffers.
 struct Call {
   explicit Call(StateMachineId t) : target(t) {}
 
@@ -57,7 +58,7 @@ struct Call {
 };
 
 struct MessageArrived {
-  Envelope envelope;
+  Envelope envelope;  // the message, with header fields such as its sender and its type
 };
 // A timer that the state machine `target` has set with this `tag` (Outbox::Wake) is due.
 struct TimerFired {
@@ -98,12 +99,12 @@ struct WorkersStopped {};
 struct Prepared {
   std::string error;
   uint64_t digest = 0;
-  uint64_t examples = 0;                      // in the data
+  uint64_t examples = 0;                      // training examples in one epoch
   ErrorCode code = ErrorCode::invalid_input;  // of the error
-  // How many state machines keep the model, and must be ready before work starts. That depends on
-  // the method by which workers synchronise the model. If the method was chosen only after loading,
-  // this number replaces ClusterOptions::state_machines. Otherwise it is 0. Nodes check that they
-  // agree on it, as with the digest.
+  // How many state machines keep the model, and must report StateReady before work starts. That
+  // depends on the method by which workers synchronise the model, which may have been chosen only
+  // after loading. Unless this number is 0, it replaces ClusterOptions::state_machines. Nodes check
+  // that they agree on it, as with the digest.
   uint32_t state_machines = 0;
 };
 // The user or the system asks this node, or the whole job, to shut down gracefully.
@@ -161,7 +162,7 @@ struct RowsRecovered {
   uint64_t initial = 0;          // no copy was left: they have their initial values again
   uint64_t maybe_stale = 0;      // from backups, but a failed node may have had newer values
 
-  // Rows that lack, or may lack, updates of work that counted as done.
+  // Rows that lack, or may lack, updates from training that the job had recorded as finished.
   uint64_t lost() const { return from_checkpoint + initial + maybe_stale; }
 
   RowsRecovered& operator+=(const RowsRecovered& other) {
@@ -174,8 +175,8 @@ struct RowsRecovered {
 };
 // The state machine of the tables or replicas is ready to work in this generation.
 struct StateReady {
-  StateMachineId from{};
-  RowsRecovered rows{};  // restored by this node
+  StateMachineId from{};  // which of these two state machines
+  RowsRecovered rows{};   // restored by this node
   // Rows are still migrating from leaving nodes. The notice is sent again when they have arrived.
   bool needs_leaving_nodes = false;
 };
@@ -216,7 +217,7 @@ using Event =
 struct Outbox {
   struct Send {
     NodeId to;
-    Kind kind{};
+    Kind kind{};  // the type of the message
     Bytes body;
     StreamHead stream{};   // sequence numbers for resending; delivered as Envelope::stream
     MessageTrace trace{};  // timing for profiling; set by EventObserver (core/node_core.h)
@@ -231,7 +232,7 @@ struct Outbox {
   struct Dial {
     NodeId peer;
     std::string address;
-    // The peer is known to have listened there. If its machine now refuses the connection, the
+    // The peer is known to have listened there. If its computer now refuses the connection, the
     // process has ended, and PeerLost with `closed` follows at once.
     bool has_listened = false;
   };

@@ -34,6 +34,7 @@ concept Packed = std::is_trivially_copyable_v<T>;
 // room with skip() and fill it in place.
 class Writer {
  public:
+  // `expected` is the initial size of the buffer in bytes.
   explicit Writer(size_t expected = 64) : block_(expected) {}
 
   template <Packed T>
@@ -71,6 +72,7 @@ class Writer {
     std::memcpy(block_.data() + offset, &value, sizeof(T));
   }
 
+  // Returns what was written as an immutable buffer, without copying it.
   Bytes take() && { return std::move(block_).freeze(used_); }
 
  private:

@@ -34,11 +34,11 @@ class WorkerPort {
   // time accordingly. On a real network this does nothing.
   virtual void spend(Duration cost) = 0;
 
-  // Waits for this long, in real or in virtual time, for example between two attempts.
+  // Waits for this long, in real or in virtual time, for example before retrying a failed write.
   virtual void sleep(Duration time) = 0;
 
   // Reports the end of a training step or of a micro-batch, and its number of examples. This is
-  // used only for the performance measurements from which the job's report is made.
+  // used only for the performance measurements that the job reports to the user.
   virtual void note_step(size_t /*examples*/) {}
 
   // Posts the call and waits for it.

@@ -30,7 +30,8 @@ enum class Fault : uint8_t {
   stays_full,  // this call and all later ones fail with ENOSPC
 };
 
-// The calls that change or sync the disk are numbered from 0. Each returns 0 or an errno value.
+// Wraps disk(), the real file system. The calls that change or sync the disk are numbered from 0.
+// Each returns 0 or an errno value.
 // Thread safety: any thread may call any method.
 class FaultyDisk final : public FileStore {
  public:
@@ -189,11 +190,12 @@ class FaultyDisk final : public FileStore {
 
   const Plan plan_;
   mutable std::mutex mutex_;
-  mutable Random random_;
+  mutable Random random_;  // for lose_power(); seeded with a hash of the plan's `seed` and `at`
   mutable uint64_t calls_ = 0;
   mutable bool dead_ = false;                         // a crash has occurred
   mutable std::map<std::string, uint64_t> unsynced_;  // by file: how many bytes are durable
-  mutable std::map<std::string, std::vector<std::function<void()>>> undo_;  // by folder
+  // By folder: the functions that undo its unsynced changes, oldest first.
+  mutable std::map<std::string, std::vector<std::function<void()>>> undo_;
 };
 
 }  // namespace hemiola::test

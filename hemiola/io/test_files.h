@@ -23,6 +23,8 @@ inline std::string read_all(const std::string& path) {
   return {std::istreambuf_iterator<char>(file), {}};
 }
 
+// Compresses at level 6. 15 + 16 asks zlib for a window of 2^15 bytes and a gzip header, and 8 is
+// its default memory level.
 inline std::string gzip(const std::string& text) {
   z_stream zip{};
   HEMIOLA_CHECK(deflateInit2(&zip, 6, Z_DEFLATED, 15 + 16, 8, Z_DEFAULT_STRATEGY) == Z_OK);
@@ -37,12 +39,14 @@ inline std::string gzip(const std::string& text) {
   return out;
 }
 
+// Compresses at level 3.
 inline std::string zstd(const std::string& text) {
   std::string out(ZSTD_compressBound(text.size()), '\0');
   out.resize(ZSTD_compress(out.data(), out.size(), text.data(), text.size(), 3));
   return out;
 }
 
+// Compresses in blocks of 500 kB. The buffer has room for a text that grows when it is compressed.
 inline std::string bzip2(const std::string& text) {
   std::string out(text.size() + text.size() / 50 + 700, '\0');
   auto size = static_cast<unsigned>(out.size());

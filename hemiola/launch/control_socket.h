@@ -5,7 +5,7 @@
 // connect. It writes the socket's path into the file `launcher` in the *run's folder*, the
 // directory that holds the checkpoints and other output of this execution of the job. A client
 // reads that file, sends one request and gets one response. This socket is separate from the
-// control connections between the supervisor and its nodes (node_order.h).
+// control connections between the supervisor and its nodes, which node_order.h describes.
 #pragma once
 
 #include <functional>

@@ -83,6 +83,7 @@ class NodeProcess {
   bool joined() const { return !user_program_ || reports_.joined(); }
   bool finishing() const { return reports_.finishing(); }
   const std::optional<NodeOutcome>& outcome() const { return reports_.outcome(); }
+  // Whether its outcome names this cause of failure.
   bool reported(ErrorCode code) const { return outcome() && outcome()->code == code; }
 
   void request(Request request);
@@ -95,12 +96,12 @@ class NodeProcess {
   // Kills the process and waits for it.
   void kill();
 
-  // These do nothing unless the process runs on another host (remote_link.h). The first three
-  // return what read_reports() has collected: the node's standard output, its events (lines of JSON
-  // that report progress), and its proposals to change the membership (the list of the job's
-  // nodes). Reading pauses while much output has not been taken. The supervisor stores the
-  // membership, and send_membership() passes it to the node. keep_link_alive() sends heartbeats to
-  // the wrapper.
+  // These do nothing unless the process runs on another host. remote_link.h has the protocol with
+  // the wrapper there. The first three return what read_reports() has collected: the node's
+  // standard output, its events (lines of JSON that report progress), and its proposals to change
+  // the membership (the list of the job's nodes). Reading pauses while much output has not been
+  // taken. The supervisor stores the membership, and send_membership() passes it to the node.
+  // keep_link_alive() sends heartbeats to the wrapper.
   std::string take_output() { return std::exchange(output_, {}); }
   std::string take_events() { return std::exchange(events_, {}); }
   std::vector<Outbox::Proposal> take_proposals() { return std::exchange(proposals_, {}); }
@@ -122,7 +123,7 @@ class NodeProcess {
   // outcome(), which is then derived from an exit code.
   ErrorCode error_code() const;
   bool ended_as(int wanted) const { return status() == wanted; }
-  bool ended_gracefully() const;  // the job is done or was stopped, or this node has left
+  bool ended_gracefully() const;  // the job is done or was ended early, or this node has left
   // True if the exit status decides how the node has ended, and not a reported outcome.
   bool judged_by_exit() const;
   // True for a user program that has exited with 0 and has never joined the job.
@@ -135,6 +136,7 @@ class NodeProcess {
   [[noreturn]] void exec_in_child(int control, pid_t parent, const NodeOrder& order,
                                   const NodeCommand& command) const;
   bool has_own_group() const { return user_program_ && !remote_; }
+  // Whether so many bytes of output have not been taken that reading pauses.
   bool has_output_backlog() const { return running_ && output_.size() >= WriteQueue::kCapacity; }
   // Reads what the wrapper on the remote host has sent.
   void read_link();
@@ -147,7 +149,7 @@ class NodeProcess {
   pid_t pid_ = -1;
   net::Fd control_;  // carries the order and requests out, and reports in
   net::Fd pidfd_;
-  NodeReports reports_;
+  NodeReports reports_;             // all that the node has reported so far
   std::optional<RemoteLink> link_;  // on control_, while a remote process runs
   std::string output_, events_;
   std::optional<ErrorCode> relayed_code_;  // the error code that the remote wrapper has forwarded

@@ -3,10 +3,11 @@
 //
 // On one machine the nodes use Unix sockets in a private folder, and a helper process stores the
 // membership, which is the list of the job's nodes. On several hosts they use TCP, and the
-// supervisor itself holds the membership (remote_link.h). In both cases a job's settings may
-// instead have the membership stored in etcd or in a folder on a shared file system. LaunchPlaces
-// hides these differences from the supervisor: it writes the *order* for each new process, which
-// tells it how to join (node_order.h), and it reads the membership wherever that is stored.
+// supervisor itself holds the membership, which the nodes reach over ssh (remote_link.h). In both
+// cases a job's settings may instead have the membership stored in etcd or in a folder on a shared
+// file system. LaunchPlaces hides these differences from the supervisor: it writes the *order* for
+// each new process, which tells it how to join (node_order.h), and it reads the membership wherever
+// that is stored.
 #pragma once
 
 #include <cstdint>
@@ -40,11 +41,10 @@ class LaunchPlaces {
   bool user_program() const { return common_.user_program; }
 
   // The membership that is currently stored. Its generation (version number) is 0 if the nodes have
-  // not met yet. Returns nothing if the job stores no membership, or if the service that stores it
-  // does not answer.
+  // not stored one yet. Returns nothing if the job never stores a membership, or if the service
+  // that stores it does not answer.
   std::optional<Membership> stored_membership() const;
-  // Whether the nodes have met and stored a first membership. Also true if the membership is
-  // unknown.
+  // Whether the nodes have stored a first membership. Also true if the membership is unknown.
   bool job_has_begun() const;
 
   // The command that starts a process of this node, and the host on which it runs.
@@ -58,14 +58,14 @@ class LaunchPlaces {
   const std::string& host(uint32_t node) const;
   bool by_tcp() const { return !options_.hosts.empty() || config_.connections.tcp; }
   std::string next_unix_address(uint32_t node);
-  // Adds environment variables such as RANK.
+  // Adds environment variables that PyTorch's launcher torchrun would set, such as RANK.
   void add_rank_variables(NodeOrder& order, uint32_t restarts) const;
 
   const PrivateFolder folder_;
   const EngineConfig& config_;
   const LaunchOptions& options_;
-  std::vector<std::string> command_;
-  bool hosts_are_local_ = true;
+  std::vector<std::string> command_;  // the program that each node runs, and its arguments
+  bool hosts_are_local_ = true;       // all of options_.hosts resolve to loopback addresses
   std::optional<Membership> held_membership_;
   NodeOrder common_;                             // the fields of an order that all nodes share
   std::map<uint32_t, uint32_t> addresses_used_;  // by node: how many addresses it has had

@@ -10,12 +10,12 @@
 //
 //   supervisor -- ssh -- wrapper -- Unix socket -- node
 //
-// ssh offers one stream in each direction. After the message with the job's settings
-// (node_order.h), both carry frames: a byte for the kind, the payload's size in four bytes, and the
-// payload. Two kinds carry the node's standard output and its *events*, which are lines of JSON
-// that report the progress of the run. A login script may print text before the wrapper starts, so
-// the wrapper begins with a fixed text, the *greeting*, and whatever precedes that counts as
-// output.
+// ssh offers one stream in each direction. The supervisor first sends the node's *order*, a message
+// with the job's settings (node_order.h). After that, both streams carry frames: a byte for the
+// kind, the payload's size in four bytes, and the payload. Two kinds carry the node's standard
+// output and its *events*, which are lines of JSON that report the progress of the run. A login
+// script may print text before the wrapper starts, so the wrapper begins with a fixed text, the
+// *greeting*, and whatever precedes that counts as output.
 //
 // Both ends send heartbeats, because ssh may take many minutes to notice that a machine is gone.
 // Neither end ever blocks on the other.
@@ -99,7 +99,7 @@ class RemoteLink {
 
   // Reads once, and returns the frames that are now complete. Does not block.
   std::vector<LinkFrame> receive();
-  bool readable() const;
+  bool readable() const;  // not closed(), and the input can be read without blocking
   // The other end has closed the link, or has sent malformed data.
   bool closed() const { return closed_; }
   // The other end has started, but nothing has come from it for kSilenceLimit.

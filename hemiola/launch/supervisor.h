@@ -7,7 +7,8 @@
 // (node_process.h), sends each a message with the job's settings and how to join it (node_order.h),
 // and then waits in a single-threaded loop for the nodes' status reports, their exits, signals and
 // the user's requests to add or remove nodes (control_socket.h). It also stores the *membership*,
-// which is the list of the job's nodes, so that the job survives the loss of any node (places.h).
+// which is the list of the job's nodes, so that the job survives the loss of any node. places.h
+// describes where the membership is kept.
 //
 // When a process ends, the supervisor acts on how it has ended:
 //
@@ -16,11 +17,10 @@
 //   - The node has left on request: the supervisor does nothing.
 //   - The process was killed, or the other nodes have removed it from the membership: the
 //     supervisor starts a replacement, unless several successive processes of the node have failed
-//     soon after starting.
+//     soon after starting. But if no other process in the membership is still running, it restarts
+//     all nodes from the newest checkpoint instead.
 //   - The process was started to join the running job and has failed, or one of its workers has
 //     thrown an exception that concerns only this node: the job continues without the node.
-//   - The process was killed or removed, and no other process in the membership is still running:
-//     the supervisor restarts all nodes from the newest checkpoint.
 //   - Any other failure: the supervisor gives the other processes a moment to report their errors,
 //     and then kills them.
 //

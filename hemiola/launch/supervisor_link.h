@@ -11,8 +11,9 @@
 //     link->report(run_the_node(link->order(), requests));
 //   }
 //
-// A launched process takes part in one job. It receives one *order*, the supervisor's message with
-// the job's settings, and only its first call of report() counts.
+// `From::launcher` says that a supervisor has started the process. Such a process takes part in
+// one job. It receives one *order*, the supervisor's message with the job's settings, and only its
+// first call of report() counts.
 #pragma once
 
 #include <exception>

@@ -27,6 +27,7 @@ class EtcdForTest {
     std::vector<Listener> held;  // held until all ports are known, so that they differ
     for (size_t i = 0; i < 2 * members; ++i) {
       held.push_back(Listener::open("tcp:127.0.0.1:0"));
+      // Turns the address "tcp:HOST:PORT" into "http://HOST:PORT".
       urls_.push_back("http" + held.back().address().substr(3).insert(1, "//"));
     }
     held.clear();

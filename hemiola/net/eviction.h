@@ -21,8 +21,8 @@
 namespace hemiola::net {
 
 struct EvictionCandidate {
-  std::string_view address;  // of the other end, as SocketAddress::text() writes it
-  Duration age;
+  std::string_view address;  // of the other end; "tcp:HOST:PORT" for TCP
+  Duration age;              // the time since the connection was accepted
 };
 
 // Returns the index of the connection to close in `oldest_first`, which must not be empty.

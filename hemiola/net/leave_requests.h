@@ -72,7 +72,7 @@ class LeaveRequests {
   // listener yet and the request is kept for it.
   bool asked(bool whole_job, bool may_wait = false);
   // Call this when the node has seen the end of its job. The process is then shutting down anyway,
-  // so later requests are ignored and the launcher is told to wait for it.
+  // so later requests are ignored and the launcher is told to wait for its exit.
   void finish();
   static constexpr char kFinishing = 'f';  // the byte that finish() sends to the launcher
 
@@ -83,9 +83,9 @@ class LeaveRequests {
 
   const From from_;
   const int control_;
-  std::optional<StopSignals> signals_;
-  Fd stop_;           // becomes readable when the thread should end
-  std::mutex mutex_;  // guards listener_ and waiting_
+  std::optional<StopSignals> signals_;  // catches the signals while it exists
+  Fd stop_;                             // becomes readable when the thread should end
+  std::mutex mutex_;                    // guards listener_ and waiting_
   std::function<void(LeaveAsked)> listener_;
   std::optional<LeaveAsked> waiting_;  // a request that is kept until there is a listener
   SignalTimes times_;                  // for the thread only

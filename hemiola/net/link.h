@@ -31,7 +31,7 @@ constexpr bool is_bulk(Kind kind) { return machine_of(kind) == StateMachineId::s
 // A message that has not been framed yet.
 struct WaitingMessage {
   Kind kind;
-  Generation generation;  // the version of the set of nodes under which it is sent
+  Generation generation;  // the version number of the job's set of nodes at the time of sending
   Bytes body;
   StreamHead stream;   // its sequence number, and an acknowledgement for the other direction
   MessageTrace trace;  // for profiling: when it was sent, and which worker's request caused it
@@ -39,7 +39,8 @@ struct WaitingMessage {
 
 class Link {
  public:
-  // `tls` is null for an unencrypted connection. The socket `fd` must outlive the link.
+  // `tls` is null for an unencrypted connection. The socket `fd` must outlive the link. Receiving a
+  // frame whose body is longer than `max_frame_bytes` breaks the link.
   Link(int fd, NodeId self, NodeId peer, size_t max_frame_bytes, std::unique_ptr<TlsSession> tls);
 
   // True if messages can be sent, which with TLS requires that the handshake is complete.
@@ -87,6 +88,7 @@ class Link {
   SendQueue* next_queue();
   bool receive_plain(bool to_the_end, const std::function<void(Envelope&&)>& sink);
   bool receive_tls(const std::function<void(Envelope&&)>& sink);
+  // Tells parser_ that `bytes` new bytes are in its buffer, and passes complete messages to `sink`.
   void parse(size_t bytes, const std::function<void(Envelope&&)>& sink);
   void flush_plain();
   void flush_tls();

@@ -63,7 +63,8 @@ class Links {
   Links(const LinksOptions& options, Listener listener, Poller& poller, LinkSink& sink);
   ~Links();
 
-  // Opens a connection ("dials"). peer_up or peer_lost follows, unless the link exists already.
+  // Opens a connection ("dials") to the peer and address in `request`. LinkSink::peer_up() or
+  // peer_lost() follows, unless the link exists already.
   void dial(const Outbox::Dial& request, Instant now);
 
   // Stops any attempt to connect to the peer, and closes the link once all queued bytes are sent.
@@ -150,6 +151,7 @@ class Links {
   void end_dial(NodeId peer, const std::string& why,
                 std::optional<ErrorCode> refusal = std::nullopt);
   void want_tick(Instant when) { next_tick_ = std::min(next_tick_, when); }
+  // Whether this node's options ask for encryption of a connection to this address.
   bool wants_tls(const SocketAddress& other) const;
   // Logs that a connection was refused before it had authenticated itself.
   void stranger_failed(const Connection& connection);

@@ -51,7 +51,7 @@ struct NodeOptions {
   int hello_ms = 5'000;                        // for a new connection to authenticate itself
   int silence_ms = 15'000;    // after this time, a host that does not respond counts as lost
   int spin_us = 20;           // how long a waiting worker polls before it sleeps
-  int flush_ms = 2'000;       // at the end: to send what is queued, and for peers to close
+  int flush_ms = 2'000;       // when the job is over: to send what is queued and close links
   size_t max_strangers = 64;  // limits the connections that are not authenticated yet (links.h)
   uint16_t wire_version = kWireVersion;  // of the message format; only tests change it
 
@@ -84,8 +84,8 @@ class Node final : private LinkSink {
   Node& operator=(const Node&) = delete;
 
   // Runs the job in the calling thread. It first sends a timer event to the cluster state machine,
-  // which manages the membership and now joins the job. When run() returns, all workers have ended
-  // and all links are closed, and the result says how the job has ended. Call it once.
+  // which manages the membership, so that the node joins the job. When run() returns, all workers
+  // have ended and all links are closed, and the result says how the job has ended. Call it once.
   JobOver run();
 
   // Ends the job on this node as failed, so that run() returns `reason`. From any thread, also
@@ -131,8 +131,8 @@ class Node final : private LinkSink {
 
   // These require the loop lock.
   void handle(Event event);
-  void carry_out();  // performs the effects that the state machines have put into out_
-  void complete(Call& call);
+  void carry_out();           // performs the effects that the state machines have put into out_
+  void complete(Call& call);  // marks the call as done, and wakes the thread that waits for it
   // A Notice is an event that a state machine emits for its own node, such as JobStarted.
   void on_notice(const Notice& notice);
   void start_workers();
@@ -141,7 +141,7 @@ class Node final : private LinkSink {
   // have stopped. This ends the phase that parting_ describes.
   void end_parting();
   // Cancels the timers of the state machines that are created anew for each membership. These
-  // include the state machines that synchronise the model, which is the *shared state*.
+  // include the ones that synchronise the model. The *shared state* in the name is the model.
   void forget_timers_of_shared_state();
   void take_external_events();
   bool halted() const { return over_ || parting_; }
@@ -180,11 +180,12 @@ class Node final : private LinkSink {
   Instant now_;
   std::priority_queue<Timer, std::vector<Timer>, std::greater<>> timers_;
   uint64_t timers_made_ = 0;
-  Instant armed_;  // when the poller's timer will fire
-  bool timer_due_ = false;
+  Instant armed_;           // when the poller's timer will fire
+  bool timer_due_ = false;  // the poller's timer has fired, and fire_timers() has yet to run
   // Calls taken from posted_, in order; those before taken_first_ are handled.
   std::vector<Call*> taken_;
   size_t taken_first_ = 0;
+  // The number of this node's workers, and the id of the first one.
   uint32_t workers_ = 0;
   WorkerId first_worker_;
   std::vector<std::unique_ptr<WorkerThread>> worker_threads_;  // by worker - first_worker_

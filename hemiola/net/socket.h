@@ -49,8 +49,8 @@ void tune(int fd, bool tcp, int silence_ms);
 // does nothing to a Unix socket, whose bytes reach the receiver as soon as they are written.
 void limit_unsent_bytes(int fd, int bytes);
 
-// The socket on which a node accepts connections. It is opened before the node is created, so that
-// the port that the system chooses for "tcp:host:0" is known by then.
+// The socket on which a node accepts connections. It is opened before the Node object (node.h) is
+// constructed, so that the port that the system chooses for "tcp:host:0" is known by then.
 class Listener {
  public:
   // `address` is "tcp:host:port" or "unix:/path". Throws Error if it is in use, does not belong to

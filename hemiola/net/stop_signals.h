@@ -7,8 +7,8 @@
 //
 // Terminals and schedulers send these signals to all processes of a job, including the helper
 // processes that a node has forked, such as the workers of a data loader. The node needs its
-// helpers until it has shut down, so they ignore the signals, unless the node itself has sent them
-// or is gone.
+// helpers until it has shut down, so they ignore the signals. The exceptions are a signal that the
+// node itself has sent, and any signal after the node has ended.
 //
 // Signal handlers belong to the whole process, so the pipe and all other state are global too.
 #pragma once

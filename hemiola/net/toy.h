@@ -27,6 +27,10 @@ struct Toy {
 
 // Replaces the cluster state machine, which manages the set of nodes in a real job. It connects all
 // nodes and starts their workers. The job ends when all workers have posted a Finish.
+//
+// A node starts when its event loop sends it a TimerFired, and then connects to the nodes with
+// lower ids. It sends Kind::ready to all nodes once it is connected to all, and Kind::finished to
+// node 0 once its workers have finished. When all nodes have finished, node 0 sends them Kind::end.
 class ToyCluster : public StateMachine {
  public:
   struct Finish : Call {
@@ -64,6 +68,7 @@ class ToyCluster : public StateMachine {
   void enter(Outbox& out) {
     Membership membership{Generation{1}, {}};
     for (uint32_t i = 0; i < toy_.addresses.size(); ++i) {
+      // The node, its address, its number of workers, and the id of its first worker.
       membership.members.push_back(
           {NodeId{i}, toy_.addresses[i], toy_.workers, WorkerId{i * toy_.workers}});
     }
@@ -85,7 +90,8 @@ class ToyCluster : public StateMachine {
 };
 
 // Replaces the state machine of the parameter server. For each Echo that a worker posts, it sends
-// the payload `body` to the node `peer`, which sends it back.
+// the payload `body` to the node `peer`, which sends it back. A message of the kind kToyRequest is
+// answered with kToyAnswer. Additional copies have the kind kToyUpdate, and are ignored.
 class ToyEcho : public StateMachine {
  public:
   struct Echo : Call {
@@ -165,7 +171,7 @@ class ToyNodes {
       options.self = NodeId{i};
       options.nodes = nodes;
       options.job = "toy";
-      options.secret = "shared";
+      options.secret = "shared";  // the password with which the nodes authenticate each other
       if (adjust) adjust(options);
       nodes_.push_back(
           std::make_unique<Node>(options, std::move(listeners[i]), toy_core(NodeId{i}, toy), main));

@@ -44,6 +44,8 @@ class MessageTracer final : public EventObserver {
   MessageTracer(NodeId self, const SharedClock& clock, std::function<Instant()> now)
       : self_(self), clock_(clock), now_(std::move(now)) {}
 
+  // The event loop calls these around each event. `sends` has the messages that the event has
+  // caused, and `completions` the calls that it has completed.
   void before_event(const Event& event, Instant now) override;
   void after_event(std::span<Outbox::Send> sends, std::span<Call* const> completions) override;
 
@@ -55,7 +57,8 @@ class MessageTracer final : public EventObserver {
   // this node has sent, and its suspensions.
   ProcessUsage take_sent() { return std::exchange(sent_, {}); }
   std::vector<Suspension> take_suspensions() { return std::exchange(suspensions_, {}); }
-  // Writes the totals of the incoming links into `process`, this process's part of the record.
+  // Writes the bytes, messages, latency and transfer time of each incoming link into `process`,
+  // this process's part of the record.
   void describe_links(ProcessRecord& process) const;
 
  private:

@@ -58,9 +58,10 @@ class NodeRecorder {
   // Adds the record of another process, which may be one that ran before the run was resumed.
   void merge(ProcessRecord process);
   // Like merge(), but `update` has only the process's latest intervals. The earlier intervals are
-  // kept, and so are the known incidents if `update` has none. It is ignored unless this node
-  // already has a record of that process, not combined with others, which has intervals of the same
-  // length and ends no later than `update`.
+  // kept, and so are the known incidents if `update` has none. `update` is ignored unless this
+  // node already has a record of that process. That record must have intervals of the same length,
+  // and end no later than `update`. It must also cover this process alone, whereas the records of a
+  // node's older processes may have been combined into one.
   void merge_update(ProcessRecord update);
   // The records of all processes that this node knows, with its own as of the last measure().
   std::vector<ProcessRecord> processes();
@@ -102,8 +103,8 @@ class NodeRecorder {
     bool update_is_whole = false;  // everything has changed, so `whole` also serves as the update
   };
   Texts take_texts(bool wants_whole, bool wants_update);
-  // The time for which this node's workers have been blocked, averaged over the workers, as of the
-  // last measure().
+  // The time for which this node's workers have communicated or waited, averaged over the workers,
+  // as of the last measure().
   Duration blocked() const { return blocked_; }
 
  private:
@@ -120,6 +121,7 @@ class NodeRecorder {
   ProcessRecorder::TimeRange range(Instant begin, Instant end) const {
     return {seconds_at(begin), seconds_at(end)};
   }
+  // Adds the meters' new measurements to own_, and their counts of row reads to `usage`.
   void read_meters(Instant now, ProcessUsage& usage);
 
   const std::function<Instant()> now_;

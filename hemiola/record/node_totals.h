@@ -15,7 +15,7 @@ struct NodeTotals {
   // The fraction of the workers' time that went into an activity, such as computing or saving.
   double share(Activity activity) const { return ratio(usage[activity], usage.total_seconds()); }
   // The fraction in which they were blocked, either by the transfer of messages (`communicating`)
-  // or by a worker that was not ready (`waiting`).
+  // or by another worker that had not yet done what they needed (`waiting`).
   double blocked_share() const { return share(Activity::communicating) + share(Activity::waiting); }
   // The number of training steps. A step that is split into micro-batches counts once here, whereas
   // `usage` counts each micro-batch as a step.

@@ -2,11 +2,13 @@
 // The input is the run's *record*, which holds its metrics and its measurements over time.
 //
 // The record of 256 nodes has many megabytes, and far more detail than a screen can show. So the
-// page gets a digest: totals for each node (summed over its processes, if it was restarted), curves
-// of the whole job, and a timeline. The timeline shows what each worker did in each interval of
-// time, with one row per worker, and its intervals become longer as it gets more rows. The format
-// is private to the scripts in page/. A name that the user has chosen is always a JSON value and
-// never a key, because a key such as `__proto__` has a special meaning in JavaScript.
+// page gets a digest: totals of time, examples and traffic for each node (summed over its
+// processes, if it was restarted), curves of the whole job's metrics and use of resources, and a
+// timeline. The timeline shows what each worker did in each interval of time, with one row per
+// worker, and its intervals become longer as it gets more rows. The format is private to the
+// report's JavaScript code, which is in the folder page/. A name that the user has chosen is always
+// a JSON value and never a key, because a key such as `__proto__` has a special meaning in
+// JavaScript.
 #pragma once
 
 #include "hemiola/record/page.h"
@@ -19,7 +21,8 @@ inline constexpr size_t kMaxWorkerRows = 512;  // with more workers, there is on
 inline constexpr size_t kMaxNodesWithCurves = 6;
 
 // What a comparison of runs shows of each: basic facts such as its name and duration, its settings,
-// a diagnosis of what limited its speed, its totals, and its learning curves.
+// a diagnosis of what limited its speed, its totals of time, examples and traffic, and its learning
+// curves.
 Json comparison_data(const ReportedRun& run);
 // For the report of a single run: the same, and also its nodes, its timeline and its use of
 // resources over time.

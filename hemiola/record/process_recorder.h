@@ -6,8 +6,9 @@
 //
 // The record divides time into intervals of equal length. A measurement covers a span of time that
 // need not fit these intervals, so it is spread evenly over the intervals that it overlaps. All
-// times are seconds since the run first began to train. The class remembers the earliest interval
-// that has changed, so that only the new part has to be sent to the leader.
+// times are seconds since training first began, and a run that resumes from a checkpoint continues
+// this time axis. The class remembers the earliest interval that has changed, so that only the new
+// part has to be sent to the leader.
 #pragma once
 
 #include <deque>
@@ -38,11 +39,12 @@ class ProcessRecorder {
   // Extends the record to `time`. add() and add_metric() clamp later times to the record's end.
   void advance(double time);
 
-  // Notes that the whole process was suspended in this range. add() then counts the workers' time
-  // in it as stalled, whatever activity was measured, so call this first.
+  // Notes that the whole process was suspended (did not run) in this range. add() then counts the
+  // workers' time in it as stalled, whatever activity was measured, so call this first.
   void add_suspension(TimeRange range);
-  // These add what one worker, or the whole process, has done in `range`. `memory_bytes` is the
-  // resident size of the process; each interval keeps the largest.
+  // These add the measurements for `range` of one worker, such as its time per activity, or of the
+  // whole process, such as the bytes sent. `memory_bytes` is the resident size of the process; each
+  // interval keeps the largest.
   void add(TimeRange range, size_t worker, const WorkerUsage& usage);
   void add(TimeRange range, const ProcessUsage& usage, double memory_bytes = 0);
   // Adds a value of a metric, such as the loss. Ignores values that are not finite, and new names

@@ -11,10 +11,11 @@ namespace hemiola::record {
 inline ProcessRecord computing_process(uint32_t node, double began, double ended) {
   ProcessRecorder recorder({.node = node});
   recorder.begin(began);
-  recorder.advance(ended);
+  recorder.advance(ended);  // extends the record to this time
   WorkerUsage usage{.examples = 100 * (ended - began), .steps = 10 * (ended - began)};
   usage[Activity::computing] = ended - began;
-  recorder.add({began, ended}, 0, usage);
+  recorder.add({began, ended}, 0, usage);  // for worker 0
+  // The examples of all steps, and the time spent on computing them.
   recorder.process().step_times = {.examples = usage.examples, .seconds = ended - began};
   return recorder.process();
 }

@@ -4,9 +4,9 @@
 // also records how each worker has spent its time (record.h), on one time axis for all nodes, which
 // is called the *shared time*. Measuring how long a message is under way needs that axis too. So
 // each node asks the leader for its time now and then, as in NTP, and assumes that the question
-// took as long as the answer. The error is at most half of the round trip, so the node uses the
-// recent answer with the shortest round trip. A node that becomes the leader keeps its offset from
-// the shared time, which therefore does not jump when the leader changes.
+// took as long as the answer. The error is at most half of the round trip, so among the recent
+// answers the node uses the one with the shortest round trip. A node that becomes the leader keeps
+// its offset from the shared time, which therefore does not jump when the leader changes.
 #pragma once
 
 #include <optional>

@@ -71,6 +71,7 @@ class RecordStateMachine final : public StateMachine {
   void on_membership(const Membership& membership);
   void on_job_started(Instant now, Outbox& out);
   void on_message(const Envelope& message, Instant now, Outbox& out);
+  // Handles the timer: takes measurements, and sends the record if a period has ended.
   void tick(Instant now, Outbox& out);
   void send_records(Instant now, Outbox& out);
   // Asks the leader for its time, to synchronise this node's clock.
@@ -78,7 +79,7 @@ class RecordStateMachine final : public StateMachine {
   // When this node last heard from the failed member that fell silent first. Returns paused_at_ if
   // no member has failed.
   Instant first_silence() const;
-  // Adds to the record which nodes have failed, left and joined since the workers were stopped.
+  // Adds to the record which nodes have failed, left and joined since paused_at_.
   void note_changed_members(Instant now);
   Duration period(Instant now) const;
   bool leads() const { return !collectors_.empty() && collectors_[0].node == options_.self; }
@@ -95,7 +96,7 @@ class RecordStateMachine final : public StateMachine {
   std::vector<Member> leaving_;  // those that have asked to leave since
   // When the workers were stopped for the change.
   std::optional<Instant> paused_at_;
-  // When the last message from each node arrived before that.
+  // For each node, the arrival time of its last message before the workers were stopped.
   std::map<NodeId, Instant> last_heard_;
 };
 

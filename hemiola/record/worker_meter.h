@@ -41,7 +41,7 @@ class WorkerMeter {
   struct Reading {
     std::vector<Span> spans;
     ProcessUsage row_reads;  // how many rows were local, cached or fetched
-    StepTimes step_times;
+    StepTimes step_times;    // the steps' computing time, as sums and as a sample
     // An estimate of the few rows that have blocked the worker longest.
     std::vector<BlockingRow> hot_rows;
     double fetch_seconds = 0;  // the time for which any rows have blocked it, hot or not
@@ -94,8 +94,8 @@ class WorkerMeter {
     double stalled_seconds(double seconds, double examples);
 
    private:
-    double usual_ = 0;
-    uint32_t steps_ = 0;
+    double usual_ = 0;    // in seconds per example
+    uint32_t steps_ = 0;  // how many steps it has seen
   };
   // The computing of the current step.
   struct Step {
@@ -116,6 +116,8 @@ class WorkerMeter {
   // Keeps a bounded, evenly spaced sample of the steps' times.
   void sample_step(double seconds_per_example);
 
+  // Initially the length of the time intervals into which a run's measurements are divided when the
+  // run begins, at time 0.
   std::atomic<int64_t> resolution_ns_ = seconds(interval_seconds_at(0)).ns;
   std::mutex mutex_;  // guards all that follows
   bool is_running_ = false;
@@ -129,6 +131,7 @@ class WorkerMeter {
   // end_step() has ended a step or micro-batch, and no other has begun or been forgotten since.
   bool follows_micro_batch_ = false;
   StallDetector step_stalls_, optimizer_stalls_;
+  // sample_step() counts the steps, and keeps the time of one in every steps_per_sample_.
   uint64_t steps_ = 0, steps_per_sample_ = 1;
   Reading reading_;
 };

@@ -17,7 +17,7 @@ namespace hemiola {
 
 class CommunicationDetector {
  public:
-  // For each node, the total time that one of its workers has waited so far.
+  // For each node, the total time that a worker has waited so far, averaged over its workers.
   using Waited = std::map<NodeId, Duration>;
 
   // Call this a few times a second. It returns a value at most once: the fraction of the time that

@@ -47,7 +47,8 @@ struct WorkerTotals {
   // Under model averaging: how often others changed a worker's replica during one of its steps.
   DelayHistogram delays;
   // The number of averaging rounds (exchanges between workers) on this node. The key is a phrase
-  // that says why a round ended, such as "all that had work left were ready".
+  // that says why a round ended, such as "all that had work left were ready", where *ready* means
+  // that a worker has finished the steps that precede the round.
   std::map<std::string, uint64_t> rounds;
 
   // Adds the counters of an earlier generation. The times in `tables` that say for which node a
@@ -116,6 +117,7 @@ struct Summary {
   double load_seconds = 0;  // to read or generate the data
   double seconds = 0;       // from the first step to the last evaluation
   RunTotals totals;
+  // A copy of totals.membership_changes.
   uint64_t membership_changes = 0;
   std::vector<std::string> table_names;  // in order of TableId
   std::vector<EpochRecord> epochs;
@@ -144,8 +146,8 @@ struct Summary {
   uint32_t replicas_lost() const;
 };
 
-// The event that tells the user and other listeners that a run has ended. `folder` is empty if
-// users should not be pointed to it.
+// The event that tells the user and other listeners that a run has ended. `folder` is the run's
+// folder, or empty if the event should not name it.
 RunFinished run_finished(Summary summary, std::string folder);
 
 std::string to_json(const Summary& summary);         // indented

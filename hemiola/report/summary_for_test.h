@@ -12,8 +12,8 @@ inline Summary summary_for_test() {
   s.sync = "ssp(3)";  // stale synchronous parallel, with a staleness bound of 3 steps
   s.seed = 7;
   s.nodes = 4;
-  s.workers = 8;
-  s.totals.samples = 1234;
+  s.workers = 8;            // in the whole job
+  s.totals.samples = 1234;  // training examples that were processed
   // Access statistics for one table (a matrix of parameters): 10 accesses to rows that the
   // accessing node stores itself, and 2 reads of rows that were 3 steps old.
   s.totals.tables.tables.resize(1);

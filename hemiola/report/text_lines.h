@@ -10,7 +10,7 @@
 
 namespace hemiola {
 
-// The line that a terminal redraws during an epoch.
+// The line that a terminal redraws during an epoch, with the progress, loss and speed so far.
 std::string live_line(const LiveState& state);
 
 // The line that a terminal redraws while the data are loaded or the model is saved. That activity

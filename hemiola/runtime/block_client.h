@@ -52,8 +52,8 @@ class BlockClient {
     uint64_t seed = 0;           // of the order of the blocks
     bool fixed = false;          // each worker always gets the same blocks
     size_t look_ahead = 0;       // how many blocks beyond the current one the worker wants to know
-    bool always_early = false;   // sends the next request early even if blocks are long
-    bool batches = true;         // may take several short blocks at once
+    bool always_early = false;   // sends the next request in advance even if blocks are slow
+    bool batches = true;         // may ask for several blocks at once if they take little time
     bool one_at_a_time = false;  // each block is reported before the next begins
   };
 
@@ -73,10 +73,9 @@ class BlockClient {
   // Sends a request without waiting for its answer.
   void request();
   // Adapts the size of requests after a block that took the time `took`, of which the worker
-  // computed for `busy`. `has_examples` is false if that block was empty. `merges` says that the
-  // node's workers share one copy of the model, whose changes are combined with those of other
-  // nodes from time to time (the synchronisation scheme "merge"). `place` has the numbers of nodes
-  // and workers.
+  // computed for `busy`. `has_examples` is false if that block was empty. `place` has the numbers
+  // of nodes and workers. `merges` is true under the synchronisation scheme "merge". There a node's
+  // workers share one copy of the model, and the nodes combine their changes from time to time.
   void adapt(Duration took, Duration busy, bool has_examples, const Place& place, bool merges);
   // Waits until the updates of all finished blocks are backed up, and returns these blocks, which
   // the caller reports when it ends the pass.
@@ -101,6 +100,7 @@ class BlockClient {
   // Asks for the first few columns in the queue, waits until it gets one of them, and moves that
   // column's blocks to the front.
   void reserve_column();
+  // The number of the partition that belongs to this block's column.
   Key column_of(uint32_t block) const;
 
   WorkerPort& port_;

@@ -77,7 +77,7 @@ class BlockLoops {
   // Adds `value` to the loop's sum number `which`, for example to the loss, as Run::add() does.
   // After the loop, totals() has these sums over the blocks of all workers.
   void add(double value, size_t which);
-  // Ends a training step. If `examples` is 0, it counts all examples of the current block.
+  // Ends a training step of `examples` examples. 0 stands for all examples of the current block.
   void step(size_t examples);
   const Totals& totals() const { return totals_; }
 
@@ -88,7 +88,8 @@ class BlockLoops {
   struct InHand {
     Work work;  // its number and epoch, and the worker's next block
     Instant began;
-    // The worker's total time spent waiting, up to the moment at which the block began.
+    // The worker's total time spent waiting for other workers or in deliberately injected stalls,
+    // up to the moment at which the block began.
     Duration blocked_before;
     bool timed = true;  // false if it began in an earlier generation, so its time is unknown
   };
@@ -142,7 +143,8 @@ class BlockLoops {
   // The pass that the job was in when this process joined it; nothing if it was there at the start.
   std::optional<uint32_t> joined_in_pass_;
   bool has_had_generation_ = false;
-  // The examples that the job had done when the generation began, for the progress display.
+  // The number of examples that the job had processed, over all epochs, when the generation began.
+  // It is used for the progress display.
   std::optional<double> examples_before_generation_;
 };
 

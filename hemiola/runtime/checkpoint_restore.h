@@ -31,7 +31,7 @@ enum class Resuming : uint8_t {
 };
 struct ResumePlan {
   Resuming what = Resuming::all;
-  std::string text;  // a message for the user: what is restored, and why not all
+  std::string text;  // a message for the user: what is restored, and why the rest is not
 };
 // Decides how much to restore. `manifest` is the checkpoint's description of its contents, and
 // `config` has the settings of the resuming job. `borrows_replicas` says that the replicas are

@@ -44,7 +44,7 @@ struct DeclaredTable {
 
 // A replica that the program keeps as an array of floats in its own memory.
 struct DeclaredReplica {
-  AveragedValues memory;
+  AveragedValues memory;         // that array, and how many of its values are not trained
   std::optional<TableId> table;  // stores the replica in rows; none for a model of exact steps
 };
 
@@ -74,6 +74,7 @@ class Declarations {
   void add_hook(DeclaredHook hook);
   // Declares a model that is trained in exact steps.
   void add_exact_steps(const ExactModel& model);
+  // Sets the type and the settings of the model, which are saved with it.
   void describe(Description description);
   // Throws Error, which names `what`, after close().
   void require_open(const std::string& what) const;
@@ -101,7 +102,7 @@ class Declarations {
   bool borrows_replicas() const { return scheme_can_borrow() && !replicas_.empty(); }
   bool averages_tables() const { return config_.sync.averages() && !borrows_replicas(); }
   // Whether a part of the model is trained on the parameter server. If not, the node's tables serve
-  // only for barriers and for saving.
+  // only for saving and for barriers, which are part of the tables' protocol.
   bool trains_tables() const;
   uint64_t averaged_values() const;  // how many floats of each worker are averaged
   // The larger of averaged_values() and the number of floats in the tensors that exact steps sum.

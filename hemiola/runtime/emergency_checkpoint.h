@@ -5,8 +5,9 @@
 // job) are lost together: without the store, the surviving nodes are not allowed to continue as a
 // smaller job, but between them they still have every row of the model's parameter tables, or its
 // backup. Each writes what it has into a file of its own, and the one with the lowest rank combines
-// these files into a checkpoint. If every worker trains its own copy of the model, that node alone
-// writes a file, because all nodes have the latest mean of the copies.
+// these files into a checkpoint. If every worker trains its own copy of the model, only the
+// survivor with the lowest rank writes a file, because all nodes have the latest mean of the
+// copies.
 //
 // The job may still recover, so the files are written in the background. Small tables are first
 // copied in memory. Large ones are read in place, and their file is abandoned if the job continues.

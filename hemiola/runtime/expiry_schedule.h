@@ -9,8 +9,9 @@
 // multiple of a quarter of `expire_after`, because a check visits every row and sends the table's
 // backups anew.
 //
-// The count may fall behind, as in a run that resumes in the middle of an epoch, but it never
-// advances without a step. So rows may expire late, but not early (table/owner/row_expiry.h).
+// The count may fall behind the steps really taken, as in a run that resumes in the middle of an
+// epoch, but it never advances without a step. So rows may expire late, but not early
+// (table/owner/row_expiry.h).
 #pragma once
 
 #include <cstdint>
@@ -27,12 +28,13 @@ class ExpirySchedule {
   explicit ExpirySchedule(const Declarations& declared) : declared_(declared) {}
 
   void count_step() { ++progress.steps; }
-  // Checks the tables that are due. All workers call it together. `generation` is this worker's
-  // connection to the job's current set of nodes. No message is sent if no table expires rows.
-  // REQUIRES: the workers have passed a barrier, and have not used a table since.
+  // Checks the tables that are due. All workers call it together. `generation` is the object
+  // through which this worker communicates with the job's current nodes. No message is sent if no
+  // table expires rows. REQUIRES: the workers have passed a barrier, and have not used a table
+  // since.
   void remove_expired_rows(WorkerGeneration& generation);
 
-  // These counts are saved and restored together with the training code's own variables.
+  // These counts are part of every checkpoint, like the variables that the training code registers.
   struct Progress {
     uint64_t steps = 0;                // the job's count of steps, as far as this worker knows it
     uint64_t steps_at_last_check = 0;  // the value of `steps` when a table was last checked

@@ -3,9 +3,10 @@
 //
 // The protocols have no code for missing nodes. Instead, a change of the membership aborts every
 // call in which a worker waits, with the exception JobEnded. It also replaces the node's tables
-// (matrices of parameters) and state machines. Everything that points into them is collected here,
-// and is built anew for the next generation. What must outlive a generation is in ProgramPosition,
-// which records how far a worker has come in the user's training program.
+// (matrices of parameters) and the state machines that implement the protocols. Everything that
+// points into them is collected here, and is built anew for the next generation. What must outlive
+// a generation is in ProgramPosition, which records how far a worker has come in the user's
+// training program.
 //
 // A *pass* is one collective operation, such as a loop over the data or a sum over all workers.
 // Each is an entry of the progress log, the job's record of completed work (operations.h).
@@ -79,6 +80,7 @@ struct NodeGeneration {
   std::string folder = {};            // where the run's results are written
   uint32_t planned_workers = 1;       // the number of workers at the job's very first start
   StepCost cost = {};                 // simulated time and injected faults of each step
+  // Returns the node's measurements since it started.
   std::function<NodeCounters()> counters = {};
   // The node collects measurements of how its workers spend their time, for the run's performance
   // report (record/state_machine.h).
@@ -113,7 +115,7 @@ class WorkerGeneration {
 
   // This node's id, and the job's numbers of nodes and workers.
   const Place& place() const { return node.tables.place(); }
-  // Worker 0 acts for the leader.
+  // Worker 0 runs on the leader, and does the work that only the leader does.
   bool is_leader() const { return port.worker().value == 0; }
   bool is_first_of_node() const { return port.worker() == place().first_worker(); }
   RunReport* report() const { return is_leader() ? node.report : nullptr; }
@@ -162,10 +164,11 @@ class WorkerGeneration {
   WorkerPort& port;  // tells the time, and passes the worker's calls to the node's state machines
   NodeGeneration& node;
   MeteredWorker& meter;  // measures how the worker spends its time, for the performance report
+  // `state` calls this after each training step, with the number of examples in that step.
   std::function<void(size_t examples)> after_step;
   const std::unique_ptr<SharedState> state;  // the worker's access to the model
-  // Applies NodeGeneration::cost to each micro-batch if NodeGeneration::steps is set. If a step
-  // accesses the model through `state`, then `state` applies the cost.
+  // Applies NodeGeneration::cost to each micro-batch if NodeGeneration::steps is set. For steps
+  // that access the model through `state`, that object applies the cost instead.
   StepCharges charges;
   Duration idle, evaluating;  // time spent without work, and in evaluations
   BlockClient blocks;         // asks the scheduler for blocks (parts of the data)
@@ -177,7 +180,9 @@ class WorkerGeneration {
     bool is_running = false;
     Duration waited;        // the time spent waiting for exchanges
     DelayHistogram delays;  // how many times averaging changed the replica during each step
-    std::map<std::string, uint64_t> rounds;  // how many averaging rounds ended for each reason
+    // The number of averaging rounds. The key is a phrase that says why a round ended, such as "all
+    // that had work left were ready".
+    std::map<std::string, uint64_t> rounds;
   };
   Averaging averaging;
   // Averages the borrowed replicas and copies them into their tables, before the model is saved.
@@ -199,6 +204,7 @@ class WorkerGeneration {
   void require_same_start() const;
   // Whether any node knows that the run's results have been written. All workers call it.
   bool learn_whether_concluded();
+  // `coming_bytes` is the size of the rows that this node has yet to receive.
   void stop_if_short_of_memory(uint64_t coming_bytes = 0);
   // Checks that this node has the memory for its share of the rows under the new membership.
   void watch_new_share();

@@ -5,7 +5,7 @@
 // whose rows are spread over the nodes) also grow while a job runs. A *sparse* table gets a row
 // for each new id in the data, and each node's share grows when another node is lost. Every node
 // therefore has a MemoryWatch, and a node that runs short stops the whole job, which writes a
-// checkpoint and fails with ErrorCode::out_of_memory (run_files.h).
+// checkpoint and fails with ErrorCode::out_of_memory. run_files.h implements that.
 //
 // The rows of a node, with its backups of other nodes' rows, may take four fifths of its memory.
 // The rest is for the user's program, cached copies of other nodes' rows, messages, and the rows
@@ -77,8 +77,9 @@ class MemoryWatch {
     uint64_t bytes = 0;   // of the node's rows and backups
     uint64_t coming = 0;  // bytes of rows that other nodes are about to send
   };
-  // Returns true once, when the node becomes short of memory. That happens only after its rows have
-  // grown, so a job whose tables keep their size is never stopped. The job has `nodes` nodes.
+  // Returns true only in the call that first finds the node short of memory. That happens only
+  // after its rows have grown, so a job whose tables keep their size is never stopped. The job has
+  // `nodes` nodes.
   bool runs_short(Rows rows, uint32_t nodes, Instant now);
   bool is_short() const { return is_short_; }
   uint64_t limit() const { return limit_; }

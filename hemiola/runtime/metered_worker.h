@@ -84,7 +84,7 @@ class MeteredWorker {
     record::ProcessUsage reported_reads_;  // the totals that the meter has already been given
     Instant next_reads_;                   // when row_reads_ is to be called again
     Duration owed_sleep_;                  // slowdown that is still too short to sleep for
-    Random random_{1};
+    Random random_{1};                     // for blame_a_row()
   };
 
  private:

@@ -51,7 +51,7 @@ class Node {
     std::function<void()> leave;             // asks that this node leave the job
     std::function<NodeCounters()> counters;  // returns totals such as the bytes that were sent
     // Set if the run is *recorded*, which means that measurements over time are collected for its
-    // HTML report (record/record.h). Node fills in its own id and its workers.
+    // HTML report (record/record.h). Node adds its id and its number of workers to these options.
     std::optional<record::NodeRecorder::Options> recording = {};
     std::function<double()> unix_time = {};  // in seconds; not needed in a simulation
   };
@@ -62,8 +62,8 @@ class Node {
     // membership that the node receives may name another run, which then takes precedence.
     Flags flags;
     bool comes_later = false;  // this node joins a job that has already begun
-    // Sends files to the machine of the leader (the coordinating node). It is null if all nodes run
-    // on this machine.
+    // Sends the files of checkpoints and of the model to the machine of the leader (the
+    // coordinating node). It is null if all nodes run on this machine.
     std::shared_ptr<SendingStore> sending_store = nullptr;
     bool sees_run_folder = true;  // this node can access node 0's folder of the run
     // Called before the run's results are written to summary.json.
@@ -75,7 +75,7 @@ class Node {
     steps::Tuning steps = {};  // message sizes of synchronous training steps
   };
 
-  // `setup` must outlive it.
+  // `setup` holds the job's settings and the stream for the node's output. It must outlive this.
   Node(const NodeSetup& setup, NodeId self, Driver driver);
 
   // Adds the state machine that records the run, if it is recorded. Call it before the event loop
@@ -85,18 +85,19 @@ class Node {
   record::NodeRecorder* recorder() { return recorder_ ? &*recorder_ : nullptr; }
 
   const std::vector<std::unique_ptr<Worker>>& workers() const { return workers_; }
-  // REQUIRES for these two: Driver::ready was called without a failure.
+  // declared() and attach() require that Driver::ready was called without a failure.
   const Declarations& declared() const { return workers_[0]->declared; }
   // `core` holds the node's state machines, and `cluster` is the one that manages the membership.
   // Throws Error, for example if the checkpoint does not fit the declarations.
   void attach(NodeCore& core, ClusterStateMachine& cluster, Attachment attachment);
 
   // Connects one worker's program, which has its own thread for the whole job, to the current
-  // generation, and returns when the generation ends (worker_slot.h). `port` is the worker's
-  // interface to the node's event loop.
+  // generation, and returns when the generation ends. worker_slot.h describes how the caller and
+  // that thread cooperate. `port` is the worker's interface to the node's event loop.
   void serve(WorkerPort& port);
   // The node is cut off from the others and from the service that stores the membership, so it
-  // saves the part of the training state that it has. `blocked` describes the job at that moment.
+  // saves the part of the training state that it has. `blocked` holds the membership, which nodes
+  // are unreachable, and which work was finished when the node was cut off.
   void write_emergency_checkpoint(BlockedJob blocked);
 
   // Returns how the job has ended. It combines `over`, which the ClusterStateMachine has reported,
@@ -110,6 +111,7 @@ class Node {
   void close(const JobOver& over);
 
  private:
+  // Called when a worker has made its declarations (`failure` is null), or has failed.
   void worker_is_ready(const std::exception* failure);
   void require_equal_declarations() const;
   // Sets up memory_, and refuses tables that cannot fit.
@@ -127,13 +129,13 @@ class Node {
   RunReport& report();
 
   const NodeSetup& setup_;
-  const EngineConfig& config_;
+  const EngineConfig& config_;  // the job's settings, from setup_
   const NodeId self_;
   const Driver driver_;
   std::optional<record::NodeRecorder> recorder_;
   std::vector<std::unique_ptr<Worker>> workers_;
-  std::atomic<uint32_t> workers_ready_ = 0;
-  std::atomic<bool> told_ready_ = false;  // Driver::ready has been called
+  std::atomic<uint32_t> workers_ready_ = 0;  // how many have made their declarations
+  std::atomic<bool> told_ready_ = false;     // Driver::ready has been called
 
   Attachment attachment_;
   bool has_had_membership_ = false;
@@ -149,7 +151,7 @@ class Node {
   std::atomic<RecordFiles*> leaders_record_files_ = nullptr;  // the same, while it is the leader
   std::unique_ptr<RunReport> report_;
   std::optional<NodeState> state_;
-  std::unique_ptr<ModelSaver> saver_;
+  std::unique_ptr<ModelSaver> saver_;  // writes this node's part of the trained model
   RecordArchive archive_;  // times and metrics of complete epochs, for emergency checkpoints
   // Decides whether the node is short of memory. It is set if the job trains tables.
   std::optional<MemoryWatch> memory_;

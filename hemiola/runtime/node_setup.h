@@ -15,7 +15,7 @@ namespace hemiola::runtime {
 struct NodeSetup {
   Config config;
   EngineSettings settings;
-  Flags flags;  // which run this is, what to print, and which faults to inject
+  Flags flags;  // the run's id and folder, what to print, and which faults to inject
   std::shared_ptr<EventStream> events;
 
   const EngineConfig& engine() const { return settings.config(); }
@@ -41,9 +41,10 @@ NodeSetup setup_of(const Config& config, const std::vector<NamedSetting>& from_l
 // stay valid.
 void revise_settings(NodeSetup& setup, const EngineSettings& revised);
 
-// How many of a node's protocol state machines hold parts of the model, and must therefore be ready
-// before work starts (ClusterOptions::state_machines). There is always that of the parameter
-// server, and a second one if workers average their own copies of the model.
+// How many of a node's protocol state machines hold parts of the model, and must therefore report
+// that workers can use these before training starts (ClusterOptions::state_machines). There is
+// always that of the parameter server, and a second one if workers average their own copies of the
+// model.
 uint32_t state_machines_of(const EngineConfig& config);
 // The settings that must be equal on all nodes, as lines "key = value".
 std::string agreement_text(const EngineConfig& config);

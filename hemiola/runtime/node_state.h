@@ -78,6 +78,8 @@ class NodeState {
   // REQUIRES: each worker's training program is still waiting for its first generation.
   void load_borrowed_replicas(const Resumed& resumed);
   // These two set up the third way of keeping the model, in which Hemiola only sums gradients.
+  // start_steps() sets the state from which the job starts, and make_steps() creates the state
+  // machine for one generation.
   void start_steps(const Resumed* resumed);
   void make_steps(NodeCore& core, const Membership& membership, const steps::ClusterLink& cluster);
   // Whether the model is in tables. If it is not, the node still has tables, but uses them only for

@@ -46,12 +46,12 @@ class Operations {
         files_(files),
         expiry_(expiry) {}
 
-  // The arguments of run(), which performs a whole operation: it synchronises the tables of
-  // parameters, runs `work` on all workers, and returns the sums of their `values`. `name` and
-  // `arguments` describe the operation as text, and must be equal in all workers. `may_stop` allows
-  // the job to end after this operation if it was asked to stop, or to write a checkpoint that is
-  // due. If `averages` is set, the replicas (copies of the model) in the program's memory are
-  // replaced by their mean over all workers; otherwise they stay as they are.
+  // The arguments of run(), which performs a whole operation: it calls synchronise(), runs
+  // the function `work` on all workers, and returns the sums of their `values`. `name` and
+  // `arguments` describe the operation as text, and must be equal in all workers. If `may_stop` is
+  // set, the job ends after this operation if it was asked to stop, and otherwise writes a
+  // checkpoint if one is due. If `averages` is set, the replicas (copies of the model) in the
+  // program's memory are replaced by their mean over all workers; otherwise they stay as they are.
   struct Call {
     std::string name;
     std::string arguments = {};
@@ -84,8 +84,9 @@ class Operations {
   std::optional<PassTotals> close(WorkerGeneration& generation, std::string_view name,
                                   std::vector<double> values, std::vector<BlockDone> done = {});
   // Closes the current pass and marks it as void, so that recorded() skips it and its finished
-  // blocks do not count. REQUIRES: some of its blocks were already finished when the generation
-  // began.
+  // blocks do not count. This is for a run that has resumed in the middle of a pass with data that
+  // are divided into other blocks.
+  // REQUIRES: some of its blocks were already finished when the generation began.
   void discard_pass(WorkerGeneration& generation);
 
   // Called when a program that is catching up has jumped to a *restart point*, a saved state of one
@@ -101,11 +102,11 @@ class Operations {
 
   // Throws Error if the program is inside a loop over blocks.
   void require_outside_blocks(std::string_view name) const;
-  // Makes sure that no updates are outstanding before the call `name`, which is an evaluation or
-  // the end of an epoch. Normally it runs a barrier for that. If the program's last operation was a
-  // loop over blocks with for_each_block() or evaluate(), it skips the barrier, because the tables
-  // are up to date already. It then throws Error if this worker has since pushed an update or ended
-  // a step.
+  // Makes sure that all updates have reached the tables before the call `name`, which is an
+  // evaluation or the end of an epoch. Normally it runs a barrier for that. If the program's last
+  // operation was a loop over blocks with for_each_block() or evaluate(), it skips the barrier,
+  // because the tables are up to date already. It then throws Error if this worker has since pushed
+  // an update or ended a step.
   void require_quiet_tables(const std::string& name);
 
   // Called in each attempt at an operation that the job has not completed yet.

@@ -2,7 +2,7 @@
 // (the set of nodes).
 //
 // Every collective operation (a call that all workers make together) is one entry, called a *pass*,
-// in the job's progress log, which records its result on all nodes (operations.h). So a worker's
+// in the job's progress log, which records its result on all nodes. So a worker's
 // position is mainly the number of its next pass. A process that joins the job runs the program
 // from its start and *replays* the finished passes, which means that they return their recorded
 // results at once.
@@ -95,9 +95,9 @@ struct ProgramPosition {
 
 // The content of RestartPoint::state.
 struct LoopState {
-  uint32_t iteration = 0;  // the next one of the loop over epochs or steps
+  uint32_t iteration = 0;  // the next iteration of the loop over epochs or steps
   uint32_t count = 0;      // the loop's total number of iterations
-  bool left = false;       // the program has left the loop
+  bool left = false;       // the loop has ended, after its last iteration or earlier
   ProgramCounters counters = {};
   std::map<std::string, std::string> variables = {};  // the registered ones, by name
   // In a loop within another one: the encoded EpochRecords that were made since the outer loop's

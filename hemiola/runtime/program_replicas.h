@@ -65,9 +65,9 @@ class ProgramReplicas {
   void prepare_saving(WorkerGeneration& generation);
 
   // A process that joins or resumes runs the program from its start, but already has the job's
-  // current model. Until it has *caught up* with the job, it repeats code whose effects that model
-  // already includes, which is called *replay*. This function reverts what the replay has written
-  // to the replicas, because those changes would otherwise be applied twice.
+  // current model. Until it has *caught up* with the job, it *replays* the program: it repeats code
+  // whose effects that model already includes. This function reverts what the replay has written to
+  // the replicas, because those changes would otherwise be applied twice.
   void undo_replayed_changes();
 
  private:

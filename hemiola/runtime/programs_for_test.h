@@ -88,7 +88,8 @@ inline void for_each_kill(std::initializer_list<const char*> schemes, uint64_t c
 // A program in which each example adds 1 to a row of each of two tables, by default in three
 // epochs. After a failure some blocks (parts of the data) are repeated. The "exact" table skips
 // updates that it already has, so it must count every example once; the "plain" one may count
-// repeated work twice.
+// repeated work twice. The program also counts the examples without a table: run.add() adds to a
+// sum over all workers, which run.totals()[0] returns after the loop over blocks.
 struct Counting {
   static constexpr size_t kExamples = 400, kRows = 50;
 

@@ -1,9 +1,9 @@
 // Makes this process a node of a training job, with real sockets and in real time, as opposed to a
 // node in the simulator.
 //
-// A RealNode finds out who has started the process. It also needs the folder for the results of the
-// *run* (this execution of the job), and the checkpoint to resume from. Node 0 or the process that
-// starts the nodes chooses these two, and the other nodes are told.
+// A RealNode finds out which launcher, if any, has started the process. It also needs the folder
+// for the results of the *run* (this execution of the job), and the checkpoint to resume from. Node
+// 0 or the process that starts the nodes chooses these two, and the other nodes are told.
 //
 // The node connects to the other nodes at once, so that they get its heartbeats while the *program*
 // (the user's training code) still reads its data. The node's event loop runs in a thread of its
@@ -100,15 +100,17 @@ class RealNode {
 
   std::optional<Node> node_;
   std::unique_ptr<net::Node> driver_;
-  NodeCore* core_ = nullptr;  // the node's state machines; the driver owns it and cluster_
+  // The state machines that implement the node's protocols. The driver owns them and cluster_.
+  NodeCore* core_ = nullptr;
   // The state machine that tracks which nodes are in the job.
   WatchedCluster* cluster_ = nullptr;
+  // The connection to the service that stores the membership; null if the nodes store it.
   std::unique_ptr<net::MembershipStore> membership_store_;
   // Uploads this node's files of models and checkpoints to the node that coordinates the job.
   std::shared_ptr<SendingStore> sending_store_;
   // Shares data files with other nodes.
   std::shared_ptr<NodeFileExchange> exchange_;
-  // On node 0: tells other nodes the run's folder, and offers its checkpoint.
+  // On node 0: tells other nodes the run's folder, and lets them download its checkpoint.
   std::optional<RunOffer> offer_;
   std::optional<RemoteRun> located_run_;
   bool has_trained_ = false;  // on_first_training() was called; used only by the first worker

@@ -63,8 +63,8 @@ class RecordFiles {
   record::NodeRecorder& recorder_;
   const std::string folder_;
   std::atomic<uint32_t> generation_ = 0;
-  const Instant created_at_;
-  std::atomic<int64_t> next_write_ns_;
+  const Instant created_at_;            // of this object, by the clock of `recorder_`
+  std::atomic<int64_t> next_write_ns_;  // write_soon() does nothing before this time on that clock
 
   std::mutex mutex_;                // guards the files, and the following
   record::RunFacts facts_;          // the part of the record that is about the run as a whole
@@ -73,7 +73,7 @@ class RecordFiles {
   bool has_ended_ = false;
 
   // The background thread. It is the last member, so that its work ends before the others are
-  // destroyed.
+  // destroyed. The arguments give it one buffer of 0 bytes, because its tasks use none.
   Background background_{1, 0};
 };
 

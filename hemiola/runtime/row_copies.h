@@ -5,15 +5,15 @@
 // place and whose changes are pushed later.
 //
 // In a job whose nodes may join or leave, the program never gets a pointer into the engine, so rows
-// may move while it computes. A push first waits until it has access to the rows, and then changes
-// them without waiting. When the membership (the set of nodes) changes, a push is therefore either
-// done or not begun.
+// may move while it computes. A push first does all that may block, such as fetching rows from
+// other nodes, and only then changes the rows. When the membership (the set of nodes) changes, a
+// push is therefore either done or not begun.
 //
 // After a failure, a block (a part of the training data) may be processed again. An *exact* table
 // (TableShape::exact) still applies each push once. Each of its rows ends with a *stamp* for each
 // worker: the last block in which that worker pushed to the row, and how many rows that block had
-// pushed by then. Value and stamp travel together, so whoever repeats a block sees in each row
-// which of its pushes are already there.
+// pushed by then. A row's stamps are always sent with its values, so a worker that repeats a block
+// sees in each row which of the block's pushes are already there.
 //
 // A *replica* is an array of parameters that the program owns and registers with Run::replica().
 // Some *schemes* (methods of synchronising the workers) average that array directly
@@ -48,7 +48,8 @@ class RowCopies {
   // `declared` has the program's tables, `slot` provides the current WorkerGeneration, and
   // `position` says how far the program has come. A process that replaces a failed one catches up
   // by running the program from its beginning, and may then read newer values than the original
-  // did. `withdraw` is called in that case. It takes the process out of the job, and must throw.
+  // did. In that case the function `withdraw` is called with the current WorkerGeneration. It takes
+  // the process out of the job, and must throw.
   RowCopies(const EngineConfig& config, uint32_t worker, Declarations& declared, WorkerSlot& slot,
             ProgramPosition& position, WorkerSlot::Attempt withdraw)
       : config_(config),
@@ -69,6 +70,7 @@ class RowCopies {
   // create missing rows and subscribe to later changes of the rows that it fetches. prefetch()
   // announces rows that will be used `steps` steps from now, values() copies a whole table, and
   // draw() returns `count` random keys from the distribution with the number `sampler`.
+  // Pulled and Edited are views of the rows, read-only and writable respectively.
   void add_replica(TableId table, std::span<float> values);
   std::vector<Pulled> pull(std::span<const Part> parts, table::ReadKind kind);
   void pull_into(TableId table, std::span<const Key> keys, std::span<float> rows);
@@ -114,7 +116,7 @@ class RowCopies {
   // last shown to each replica.
   void end_generation();
 
-  // The block that the following pushes belong to, numbered through the whole job.
+  // The block that the following pushes belong to. Block numbers do not restart in each epoch.
   void begin_block(uint64_t number) { block_ = number, pushed_in_block_ = 0; }
   void end_block() { block_.reset(); }
 
@@ -131,11 +133,12 @@ class RowCopies {
     TableId table;
     std::span<float> values;
     std::vector<Key> keys = {};
-    // The values that were last shown, from which the program's changes are computed. Under schemes
-    // that average the workers' models, a worker has its own rows in the engine, which change only
-    // in its own calls. While `shown` points to those rows, they are used in place of `base`, which
-    // saves a copy.
+    // A copy of the values that were last shown, from which the program's changes are computed. It
+    // is not kept up to date while `shown` is set.
     std::vector<float> base = {};
+    // Under schemes that average the workers' models, a worker has its own rows in the engine,
+    // which change only in its own calls. If the values were last shown from those rows, this
+    // points to them, and taking the changes simply overwrites them. Otherwise it is null.
     Parameters* shown = nullptr;
     bool taken = false;  // its changes are in the engine, and it was not shown since
     bool ever_shown = false;
@@ -149,20 +152,22 @@ class RowCopies {
   // workers read at the same point of the program.
   void require_trustworthy_reads(WorkerGeneration& generation) const;
   // These find the rows' addresses, and fill rows_ and latched_. The second is for the scheme in
-  // which groups of rows (*partitions*) move between the nodes as a whole.
+  // which groups of rows (*partitions*) move between the nodes as a whole. `access` says whether
+  // the rows will be only read or also changed.
   void locate(Parameters& from, TableId table, std::span<const Key> keys, Access access);
   void locate_in_partitions(Parameters& from, TableId table, std::span<const Key> keys,
                             Access access);
   // The worker's access to the distributed tables. It is nullptr under schemes that average, and if
   // whole partitions move between the nodes.
   Client* client_of(WorkerGeneration& generation) const;
-  // This worker's share of the partitions in which its node stores a table. For a sparse table (one
-  // whose keys are any 64-bit ids), owned_keys() returns their keys.
+  // A node stores its rows of a table in groups, which are also called partitions. This returns the
+  // ones that fall to this worker. For a sparse table (one whose keys are any 64-bit ids),
+  // owned_keys() returns their keys.
   std::vector<PartitionView> own_partitions(WorkerGeneration& generation, TableId table) const;
   // Throws Error if a table occurs twice, or has no row with one of the keys.
   void check_parts(std::span<const Part> parts) const;
   void check_push(const Part& part) const;
-  // Counts a push, and returns the learning rate and step size for it.
+  // Counts a push, and returns its learning rate, both without and with Adam's bias correction.
   OptimizerStep next_step(TableId table);
   void check_edit(TableId table) const;
   // Gives `copies` room for the rows of the distinct keys, and returns these keys. `with_base` also
@@ -175,6 +180,7 @@ class RowCopies {
   std::shared_ptr<Copies> free_copies(WorkerGeneration& generation, TableId table);
   void push_edit(WorkerGeneration& generation, TableId table,
                  const std::shared_ptr<Copies>& copies);
+  // These copy rows to `into`. The second chooses the source: client_of(), or else for_reading().
   void read(Parameters& from, TableId table, std::span<const Key> keys, std::span<float> into);
   void read_for_program(WorkerGeneration& generation, TableId table, std::span<const Key> keys,
                         std::span<float> into);
@@ -200,7 +206,7 @@ class RowCopies {
   std::deque<OptimizerProgress> progress_;  // by table
   std::set<uint32_t> pushed_with_adam_;     // Adam tables pushed to since share_adam_counts()
   std::optional<uint64_t> block_;
-  uint32_t pushed_in_block_ = 0;  // rows of exact tables
+  uint32_t pushed_in_block_ = 0;  // how many rows of exact tables this block has pushed
 
   // Scratch space.
   table::DistinctKeys distinct_;
@@ -209,7 +215,8 @@ class RowCopies {
   std::vector<OptimizerStep> steps_;  // by part of a push
   std::vector<float> delta_;
   std::vector<float*> rows_;
-  // For partitioned rows: the start of each row's partition, which is the address to lock.
+  // If whole partitions move between the nodes: for each of rows_, the start of its partition,
+  // which is the address to lock. Otherwise it is empty.
   std::vector<float*> latched_;
 };
 

@@ -3,8 +3,8 @@
 // decides this for all nodes. Nodes that a launcher such as srun has started are told the decision
 // when they join the job, so they do not need a common file system.
 //
-// A NodeSetup holds the user's Config, the parsed settings and the Flags, which describe the chosen
-// run to a node.
+// A NodeSetup holds the Config that the user's program passes in, the parsed settings
+// (EngineConfig) and the Flags, which describe the chosen run to a node.
 #pragma once
 
 #include <optional>
@@ -16,8 +16,9 @@
 namespace hemiola::runtime {
 
 // Begins a run in Config::folder, or else in runs/NAME/N, where NAME is the job's name and N the
-// next free number (runs/NAME/sim/N if the job is `simulated`). Writes what it has decided into
-// setup.flags, which the nodes are given. Returns nothing if the run writes no files. Throws Error.
+// next free number (runs/NAME/sim/N if the job runs on a `simulated` cluster). Writes what it has
+// decided into setup.flags, which the nodes are given. Returns nothing if the run writes no files.
+// Throws Error.
 //
 // If Config::resume names a run, that run continues in its own folder. If it names a single
 // checkpoint or a saved model, or if Config::folder is a different folder, a new run begins with
@@ -33,8 +34,9 @@ void fetch_checkpoint(NodeSetup& setup, bool decides);
 void announce_folder(const NodeSetup& setup);
 
 // Finds the newest complete checkpoint in the folder `from`, or in this run's folder if `from` is
-// an empty string. Logs to `events` which one it is, and why newer ones are not used. Throws Error
-// if there is none, or if Frontend::check_resume refuses it.
+// an empty string. The result has its path and its number of complete epochs. Logs to `events`
+// which one it is, and why newer ones are not used. Throws Error if there is none, or if
+// Frontend::check_resume refuses it.
 ResumeFlags checkpoint_to_resume(const NodeSetup& setup, const std::string& from,
                                  EventStream& events);
 

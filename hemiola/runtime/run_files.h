@@ -47,12 +47,13 @@ class RunFiles {
       : config_(config), declared_(declared), position_(position) {}
 
   // Runs that must be reproducible bit by bit (the setting sync.strict) can resume only between
-  // passes. For them this copies into memory what a checkpoint would contain now, and a checkpoint
-  // within the pass that begins now writes that copy. It makes no copy if the parameters take more
-  // than a quarter of a node's memory.
+  // passes. For such runs, this copies into memory what a checkpoint would contain at the start of
+  // a pass. Any checkpoint during that pass then writes this copy. No copy is made if the
+  // parameters take more than a quarter of a node's memory.
   void take_snapshot(WorkerGeneration& generation);
-  // These write a checkpoint if one is due. `last` says that the epoch was the run's final one,
-  // after which a checkpoint is written whether or not the interval has passed.
+  // These write a checkpoint if one is due. The setting checkpoint.every gives the interval.
+  // `last` says that the epoch was the run's final one, after which a checkpoint is written whether
+  // or not the interval has passed.
   void checkpoint_within_pass(WorkerGeneration& generation);
   void checkpoint_after_epoch(WorkerGeneration& generation, bool last);
   void checkpoint_between_steps(WorkerGeneration& generation);

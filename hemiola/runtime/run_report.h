@@ -25,6 +25,7 @@ class WorkerGeneration;
 // them.
 class RunReport {
  public:
+  // `setup` has the job's settings and the stream to which events are emitted.
   // `flags` names the output folder and the checkpoint, if any, from which the run resumes.
   // `continues` says that the metrics.jsonl in the output folder is from this same run. The
   // callback `complete` may add to the summary before it is written. `declared` has what the user's
@@ -36,9 +37,9 @@ class RunReport {
 
   EventStream& events() const { return *setup_.events; }
 
-  // From now on the metrics and the result also go into the run's *record*, the measurements over
-  // time from which report.html is made. `recorder` collects the record, and `files` writes it.
-  // Both must outlive this object.
+  // From now on the metrics and the summary also go into the run's *record*, the measurements
+  // over time from which report.html is made. `recorder` collects the record, and `files` writes
+  // it. Both must outlive this object.
   void record_in(record::NodeRecorder& recorder, RecordFiles& files) {
     recorder_ = &recorder;
     record_files_ = &files;
@@ -50,9 +51,10 @@ class RunReport {
   // These emit the current progress of the training, and points for the report's learning curves.
   void progress(const LiveState& state) { emit_and_record(Progress{state}); }
   void plot(const std::vector<Metric>& metrics) { emit_and_record(MetricsPlotted{metrics}); }
-  // Adds the results of epochs to metrics.jsonl and to the summary. `records` has one for each
-  // epoch so far, and those that were added before are skipped. With `announce_last` it emits an
-  // event for the last epoch. `planned` is the planned number of epochs.
+  // Adds the results of epochs to metrics.jsonl and to the summary. `records`, which is unrelated
+  // to the run's record, has the results of all epochs so far. Those that were added before are
+  // skipped. With `announce_last` it emits an event for the last epoch. `planned` is the planned
+  // number of epochs.
   void add_records(std::span<const EpochRecord> records, bool announce_last, uint32_t planned);
   // This node begins to write about this many bytes of the model. A call with 0 says that the
   // writing has ended.
@@ -67,8 +69,8 @@ class RunReport {
   // Whether finished() was called and no other leader has taken over since.
   bool has_result() const { return has_result_ && !(metrics_ && metrics_->replaced()); }
 
-  // Frees the room on the disk that was set aside so that the run's last files can be written when
-  // the disk is full. Returns false if there is none.
+  // Frees the room on the disk that was set aside so that the model and the summary can be written
+  // when the disk is full. Returns false if there is none.
   bool free_reserve();
   // Writes the summary to a temporary file, and returns a function that renames it to summary.json.
   [[nodiscard]] std::function<void()> draft();
@@ -90,8 +92,8 @@ class RunReport {
   RecordFiles* record_files_ = nullptr;
   Summary summary_;
   bool has_started_ = false, has_result_ = false, warned_of_metrics_ = false;
-  std::optional<ModelSaved> model_;
-  std::optional<ScopedActivity> saving_;
+  std::optional<ModelSaved> model_;       // set by saved(), and emitted by announce_result()
+  std::optional<ScopedActivity> saving_;  // emits events when writing the model begins and ends
   // The descriptor of the file that occupies the reserved room. It has no name, so it disappears
   // with this process.
   int reserve_ = -1;

@@ -37,7 +37,8 @@ class SharedState {
   // between end_pass() and the next step.
   virtual Parameters& training() = 0;
   virtual Parameters& evaluation() = 0;
-  // The worker's access to the tables; nullptr under the schemes that average replicas.
+  // The object through which the worker reads and updates the tables; nullptr under the schemes
+  // that average replicas.
   virtual Client* client() { return nullptr; }
 
   // Returns when all workers of the job have called it.
@@ -54,15 +55,15 @@ class SharedState {
 
   // secure() returns a sequence number that covers all of this worker's updates so far. Once
   // secured() has reached that number, these updates survive the failure of this node. With `wait`,
-  // secure() returns only then. Both return 0 if the job keeps no backups of updates.
+  // secure() blocks until they do. Both return 0 if the job keeps no backups of updates.
   virtual uint64_t secure(bool /*wait*/) { return 0; }
   virtual uint64_t secured() const { return 0; }
 
   // Prepares the model for being read as a whole. With tables, it runs the hooks that precede
   // saving. Every worker calls it after end_pass().
   virtual void gather() {}
-  // Throws NonFiniteValue unless this node's part of the model is finite. REQUIRES: gather() has
-  // been called.
+  // Throws NonFiniteValue unless all values are finite in the model's rows that this node owns or,
+  // with replicas, in the mean of the replicas. REQUIRES: gather() has been called.
   virtual void require_finite_model() = 0;
   // The model is saved from tables under every scheme. With replicas, this copies their mean into
   // the rows that this node owns. Otherwise it only calls gather().
@@ -88,14 +89,15 @@ class SharedState {
   // exchanges with other workers changed its replica while the step was being computed.
   virtual DelayHistogram delays() const { return {}; }
   // The number of averaging exchanges (*rounds*) that have ended on this node, for each reason for
-  // ending, such as "all were ready".
+  // ending, such as "all were ready" (to average).
   virtual std::map<std::string, uint64_t> rounds() const { return {}; }
 };
 
-// `replicas` is nullptr under schemes with tables. `declared` is what the program has declared,
-// such as its tables and hooks. `port` is the worker's interface to its node, and `cost` describes
-// the simulated time and the injected faults of a step. `after_step` is called after each step with
-// its number of examples.
+// `tables` holds this node's rows of the tables. `replicas` is nullptr under schemes with tables.
+// `declared` is what the program has declared, such as its tables and hooks. `port` is the worker's
+// interface to its node, and `cost` describes how long a step takes in the simulator, and which
+// faults are injected into steps. `after_step` is called after each step with its number of
+// examples.
 std::unique_ptr<SharedState> make_shared_state(TableSet& tables, ReplicaSet* replicas,
                                                const Declarations& declared, WorkerPort& port,
                                                const StepCost& cost,

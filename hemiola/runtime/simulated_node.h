@@ -38,7 +38,7 @@ class SimulatedNode {
   // tables (matrices of parameters), and rethrows any exception from that part. `setup` has the
   // job's configuration, and must outlive this object.
   SimulatedNode(const NodeSetup& setup, std::function<void(Run&)> work, Options options);
-  // REQUIRES: the World is destroyed, or has ended.
+  // REQUIRES: the World is destroyed, or its simulation has ended.
   ~SimulatedNode();
 
   // What World::add_node() needs: the node's state machines, and the function that each of its

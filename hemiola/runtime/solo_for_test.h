@@ -22,10 +22,11 @@ class SoloPort : public WorkerPort {
  public:
   explicit SoloPort(TableSet& tables) : core_(NodeId{0}) {
     ClusterOptions options;
+    // The network addresses of this node and of node 0 are placeholders, as nothing connects.
     options.address = options.rendezvous = "none";
     core_.add(StateMachineId::cluster, std::make_unique<ClusterStateMachine>(options));
     core_.add(StateMachineId::table, std::make_unique<TableStateMachine>(tables));
-    // This first timer event starts the cluster's state machine.
+    // A timer event with the tag 0 starts the cluster's state machine.
     handle(TimerFired{StateMachineId::cluster, 0});
     HEMIOLA_CHECK(started);
   }

@@ -25,7 +25,8 @@ struct StateNote {
   // If true, the state was saved directly after the last collective operation. Otherwise it was
   // saved when the program had come to the next step or operation.
   bool follows_operation = false;
-  // The results of the last complete step, except for the summed tensors.
+  // The results of the last complete step, such as its number of examples, but not the summed
+  // tensors.
   steps::StepOutcome last_step;
   // A RestartPoint holds the counters and variables from which a process can continue one of the
   // program's loops. These are the points that have not been sent to the other nodes yet.

@@ -42,7 +42,7 @@ class StepCharges {
  private:
   WorkerPort& port_;
   const StepCost cost_;
-  Random chance_;
+  Random chance_;  // decides which steps stall; seeded with a hash of `seed` and the worker's id
   Duration stalled_;
   uint64_t steps_ = 0;
   const std::function<void(size_t)> after_step_;

@@ -52,15 +52,16 @@ class StepLoops {
     // The number of its steps, and the index of the current one.
     uint32_t count = 0;
     uint32_t index = 0;
-    bool is_open = false;      // it has begun and not yet ended
-    size_t epoch_records = 0;  // the number of recorded epochs when it began; identifies its epoch
+    bool is_open = false;  // it has begun and not yet ended
+    // How many epochs had a record of times and metrics when it began. This identifies its epoch.
+    size_t epoch_records = 0;
   };
 
   // `model` has the program's functions that save and load its state, and `sync` says how workers
   // synchronise. The other arguments are parts of the same worker: `slot` provides its current
-  // WorkerGeneration, `operations` runs collective operations, `loops` makes restart points,
-  // `files` writes checkpoints, `replicas` averages the model after local steps, and `meter`
-  // measures how the worker spends its time.
+  // WorkerGeneration, `position` says how far its program has come, `operations` runs collective
+  // operations, `loops` makes restart points, `files` writes checkpoints, `replicas` averages the
+  // model after local steps, and `meter` measures how the worker spends its time.
   StepLoops(ExactModel model, const SyncOptions& sync, WorkerSlot& slot, ProgramPosition& position,
             Operations& operations, RestartableLoops& loops, RunFiles& files,
             ProgramReplicas& replicas, MeteredWorker& meter);
@@ -104,8 +105,8 @@ class StepLoops {
     // Where in the program the state was saved.
     StateNote note;
     bool is_checkpoint = false;
-    // It has been loaded once ahead of its position, because no step was left to replay. The
-    // program's code after its last step expects the trained model.
+    // When no step is left to replay, the code that follows expects the trained model. The state is
+    // then loaded early, and again at its position. This says that the early load has happened.
     bool was_previewed = false;
   };
 
@@ -150,8 +151,10 @@ class StepLoops {
   steps::NodeSteps* node_ = nullptr;
 
   std::optional<Pending> pending_;
-  bool has_compared_model_ = false;  // with the other nodes, since this process began
-  double last_pause_ = 0;            // in seconds since the job began
+  // False while the next meet() has to compare model_hash() with those of the other nodes, as in a
+  // new process.
+  bool has_compared_model_ = false;
+  double last_pause_ = 0;  // in seconds since the job began
 
   // A new process skips the loops that the job has finished. This flag says that the last
   // skipped loop had ended early, with a `break` that this process has never executed.
@@ -166,7 +169,7 @@ class StepLoops {
   RunFiles& files_;
   ProgramReplicas& replicas_;
   MeteredWorker& meter_;
-  LocalSteps local_;
+  LocalSteps local_;  // keeps track of this worker's local steps
   // Whether the worker's last local step was inside an epoch. It is cleared when the workers add up
   // their counts of examples and their losses.
   bool has_stepped_in_epoch_ = false;

@@ -33,7 +33,8 @@ class TableParameters : public Parameters {
     client_.rows(table, keys, access, out);
   }
   void release_rows() override { client_.release_rows(); }
-  // Copies the rows to `out`, one after the other.
+  // Copies the rows to `out`, one after the other. The number of columns to copy follows from the
+  // size of `out`, so the argument that gives it is unused.
   void copy_rows(TableId table, std::span<const Key> keys, size_t, std::span<float> out) override {
     client_.pull(table, keys, out);
   }
@@ -58,7 +59,7 @@ class TableParameters : public Parameters {
   Duration stalled() const { return charges_.stalled(); }
 
  private:
-  // What the worker's clock will be after `steps` more steps.
+  // What the worker's clock will be after `steps` more steps. The cap on `steps` avoids overflow.
   Clock from_now(uint32_t steps) const {
     return client_.clock() + static_cast<int32_t>(std::min<uint32_t>(steps, 1U << 30));
   }

@@ -2,8 +2,8 @@
 // real jobs need and simulated ones do not.
 //
 // First, it tells the user why training is slow. Heartbeats say how long each node's workers have
-// waited, and the node for which the others keep waiting is reported as a straggler. If all nodes
-// keep waiting, communication is reported as the bottleneck.
+// waited so far for other workers or for messages. The node for which the others keep waiting is
+// reported as a straggler. If all nodes keep waiting, communication is reported as the bottleneck.
 //
 // Second, it calls `on_blocked` when the job cannot continue because failed nodes cannot be removed
 // from it. That happens if the service that stores the list of nodes does not answer, or if fewer
@@ -58,7 +58,7 @@ class WatchedCluster final : public ClusterStateMachine {
   EventStream& events_;
   const record::NodeRecorder& recorder_;
   Instant last_sample_;
-  Duration last_mean_;  // the mean waiting time of the workers at the last sample
+  Duration last_mean_;  // the total wait up to the last sample, averaged over this node's workers
   Duration counted_;    // the same, without the periods in which this process was suspended
   StragglerDetector stragglers_;
   CommunicationDetector communication_;

@@ -7,7 +7,7 @@
 // new thread for each worker, but a user's program cannot be started again. So a worker has two
 // sides:
 //
-//   the engine's side    the driver's thread, which lasts for one generation
+//   the engine's side    the thread that the driver starts for the worker, for one generation
 //   the program's side   the thread that runs the user's program, for the whole job
 //
 // The engine's side only puts its WorkerGeneration, the worker's connection to the job, into the
@@ -45,8 +45,9 @@ class WorkerSlot {
   using Attempt = std::function<void(WorkerGeneration&)>;
 
   // Before the program's first attempt, the program's side calls `check`, which validates what the
-  // program has set up, and then `before_first_attempt`. If `check` throws, was_used() stays false.
-  // `meter` measures how the worker spends its time, and must outlive this object.
+  // program has set up, and then `before_first_attempt`, which completes the worker's start-up. If
+  // `check` throws, was_used() stays false. `meter` measures how the worker spends its time, and
+  // must outlive this object.
   WorkerSlot(MeteredWorker& meter, std::function<void()> check,
              std::function<void()> before_first_attempt);
   ~WorkerSlot();
@@ -81,6 +82,7 @@ class WorkerSlot {
 
   MeteredWorker& meter_;
   const std::function<void()> check_, before_first_attempt_;
+  // `used_`: see was_used(). `has_had_generation_`: wait_for_generation() has returned before.
   bool used_ = false, has_had_generation_ = false;
   WorkerGeneration* in_use_ = nullptr;  // during an attempt
   std::unique_ptr<sim::Fiber> fiber_;   // runs the program; only in the simulator
@@ -89,7 +91,7 @@ class WorkerSlot {
   // the end of the attempt by locking it. The simulator does not need it.
   std::mutex mutex_;
   std::condition_variable changed_;                   // signals a change of `offered_` or `closed_`
-  std::atomic<WorkerGeneration*> offered_ = nullptr;  // the argument of offer() while it is usable
+  std::atomic<WorkerGeneration*> offered_ = nullptr;  // from offer(), until that generation ends
   // The argument of close().
   std::optional<Error> closed_;
   std::atomic<bool> is_closed_ = false;

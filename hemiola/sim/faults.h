@@ -56,11 +56,12 @@ Fault slow(Instant at, NodeId node, Duration span, double factor);
 // Ends the node's process, workers included; connected peers get PeerLost.
 Fault kill(Instant at, NodeId node);
 
-// If the node is gone, starts a new process in its place (the test supplies it through the callback
-// WorldOptions::reborn).
+// If the node's process has been killed or has ended, starts a new one in its place (the test
+// supplies it through the callback WorldOptions::reborn).
 Fault restart(Instant at, NodeId node);
-// `a` loses the connection at once, but `b` notices only after the span: until then its messages
-// are lost, and it refuses new connections from `a` because it considers the old one still open.
+// `a` loses the connection at once, but `b` notices only after the span: until then the messages
+// that `b` sends to `a` are lost, and `b` refuses new connections from `a` because it considers the
+// old one still open.
 Fault half_open(Instant at, NodeId a, NodeId b, Duration span);
 // The membership store (the external service that records which nodes are in the job) does not
 // answer during the span, and requests to store a new membership (list of nodes) are lost.

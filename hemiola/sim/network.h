@@ -30,7 +30,8 @@ struct NetworkModel {
   Duration tail = milliseconds(1);       // by up to this much
   double link_bytes_per_second = 0;      // of each link and direction; 0: no limit
   double nic_bytes_per_second = 1.25e9;  // of each node and direction; 0: no limit
-  // Header bytes, added to the size of each message. A real header has 12 more (core/message.h).
+  // Header bytes, added to the size of each message. Outside the simulator a header has 44 bytes,
+  // which is 12 more (kFrameHeaderBytes in core/message.h).
   uint32_t frame_bytes = 32;
   Duration notice = milliseconds(1);  // a node notices a lost connection within this time
 

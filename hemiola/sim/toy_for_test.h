@@ -112,9 +112,10 @@ inline WorldOptions exact_options() {
   options.network.nic_bytes_per_second = 0;  // no limit on the bandwidth
   options.network.frame_bytes = 0;           // the size of a message header
   options.network.notice = {};               // the time to notice a lost connection
+  // The time that a node's event loop needs for each message, and for each byte of its body.
   options.loop_cost_per_message = {};
   options.loop_ns_per_byte = 0;
-  options.call_cost = {};
+  options.call_cost = {};     // the time that a worker needs to post a call
   options.hand_over = {};     // the time to pass a call between a worker and its node's event loop
   options.start_spread = {};  // the time within which nodes and workers start
   return options;

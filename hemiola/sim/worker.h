@@ -22,7 +22,7 @@ class World;
 class Worker final : public WorkerPort {
  public:
   // `index` is its position in World's list of workers. `incarnation` says to which of the node's
-  // successive processes it belongs.
+  // successive processes it belongs. `main` is the code that the worker runs.
   Worker(World& world, WorkerId id, NodeId node, uint32_t index, uint32_t incarnation,
          const std::function<void(WorkerPort&)>& main);
 
@@ -44,7 +44,7 @@ class Worker final : public WorkerPort {
  private:
   friend class World;
 
-  // The last three mean that the worker is blocked in wait(), spend() or sleep().
+  // `ready`: not blocked. The others mean that the worker is blocked in wait(), spend() or sleep().
   enum class State : uint8_t { ready, waiting, spending, sleeping };
 
   // Leaves the fiber until the world resumes it. Throws JobEnded if the job is over by then.

@@ -84,7 +84,7 @@ struct WorldOptions {
 
 struct Outcome {
   bool finished = false;  // the job is over on all nodes that have not been killed
-  JobOver over;           // how it ended: the first failure, or else its planned end
+  JobOver over;           // how it ended: the first failure, or else success
   Instant end;
   uint64_t trace_hash = 0;
   uint64_t events = 0;       // handled by state machines
@@ -97,7 +97,7 @@ struct NodeCounters {
   uint64_t messages_received = 0;
   uint64_t messages_lost = 0;  // sent without a connection, or lost with it
   uint64_t events = 0;         // handled by its state machines
-  Duration loop_busy;
+  Duration loop_busy;          // the total time for which its event loop was busy
 };
 
 class World {
@@ -121,7 +121,7 @@ class World {
   // established) for every other node, and JobStarted, which starts its workers. The run ends when
   // all workers have returned. If `when_ready` is set, nodes first get Connected (all links are
   // up). They then get JobStarted only once all have reported with StateReady that their state
-  // machines for the model's parameters (tables or replicas) are ready.
+  // machines for the model's parameters (shared tables or the workers' own copies) can begin work.
   void start_without_cluster(Membership membership, bool when_ready = false);
 
   // Starts each node with TimerFired{cluster, 0}, the start event of its cluster state machine, and
@@ -138,7 +138,7 @@ class World {
   size_t nodes() const { return nodes_.size(); }
   NodeCore& core(NodeId id) { return *node(id).core; }
   const NodeCounters& counters(NodeId id) const { return nodes_[id.value]->counters; }
-  const Network& network() const { return *network_; }  // REQUIRES: it has run
+  const Network& network() const { return *network_; }  // REQUIRES: run() has been called
   bool alive(NodeId id) const { return !nodes_[id.value]->killed; }
   // What the membership store holds.
   const Membership& membership_in_store() const { return stored_; }
@@ -191,7 +191,7 @@ class World {
     uint32_t age = 0;
     std::shared_ptr<const Outbox::Proposal> proposal = nullptr;  // ask_store: the new membership
     Generation generation;  // message: the version of the membership under which it was sent
-    uint64_t tag = 0;       // a timer's tag; the index of a worker or a fault
+    uint64_t tag = 0;       // TimerFired::tag for a timer; else the index of a worker or a fault
     Call* call = nullptr;
     const char* why = "";  // peer_lost: the reason
     Bytes body;
@@ -256,9 +256,11 @@ class World {
   Event event_of(Record& record);
   void note(const Record& record);  // adds it to the trace
   // Performs the actions, such as sends and timers, that the state machines have put into out_.
+  // `cost_ns` is the time that the event loop has already spent on the event.
   void carry_out(NodeId id, int64_t cost_ns);
+  // Sends a message with depart(), or queues it while its connection is being established.
   void transmit(NodeId from, Outbox::Send& send, Instant at);
-  void depart(uint32_t slot, Instant at);
+  void depart(uint32_t slot, Instant at);            // hands a message to the network
   void complete(NodeId id, Call& call, Instant at);  // reports to the worker that its call is done
   // Reacts to a Notice, which is a state machine's announcement to the rest of its node, for
   // example that the job has started.
@@ -289,6 +291,8 @@ class World {
   // Schedules the event that tells the node `at_end` that it has lost its connection to `peer`.
   void lose(NodeId at_end, NodeId peer, const char* why, Instant at, bool closed = false);
   void apply(const Fault& fault);
+  // Breaks the connection until `down_until`. With `reset`, each end is told that the other has
+  // closed it (Record::closed).
   void drop_connection(NodeId a, NodeId b, Instant down_until, bool reset);
   // Breaks the connection such that `a` notices at once, and `b` only at `end`.
   void half_open(NodeId a, NodeId b, Instant end);
@@ -303,6 +307,7 @@ class World {
   void restart_node(NodeId id);
   void leave(NodeId id);  // closes the connections of a node whose job is over
   // Closes the connection at `id`. The peer learns of it after all messages that were sent.
+  // `later` is added to the network's delay in telling the peer.
   void close(NodeId id, NodeId peer, Duration later, const char* why);
 
   WorldOptions options_;

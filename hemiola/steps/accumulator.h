@@ -1,7 +1,7 @@
 // One node's memory for exact steps, which are synchronous training steps whose gradient does not
-// depend on which nodes compute it (state_machine.h). It holds the sum of the gradients of the
-// micro-batches that this node has computed, and the *result* of the step, which is the gradient
-// combined over all nodes.
+// depend on which nodes compute it. It holds the sum of the gradients of the micro-batches that
+// this node has computed, and the *result* of the step, which is the gradient combined over all
+// nodes. state_machine.h describes the protocol of exact steps.
 //
 // All tensors lie one after the other in one array, which the all-reduce (chunked_sum.h) cuts into
 // chunks without regard to the tensors' borders. The all-reduce does not modify the node's own sum,
@@ -11,7 +11,7 @@
 //
 // Thread safety: the thread of the user's training loop calls add(), result() and release_memory(),
 // and the thread that handles the node's messages calls everything else. The protocol ensures that
-// they never do so at the same time (node_steps.h).
+// they never do so at the same time. node_steps.h has the state that the two threads share.
 #pragma once
 
 #include <cstddef>
@@ -32,17 +32,18 @@ struct Chunk {
 
 class Accumulator {
  public:
-  // `options` must outlive this.
+  // `options` declares the tensors and the precision of the sums. It must outlive this.
   explicit Accumulator(const Options& options);
 
   size_t size() const { return starts_.back(); }
   size_t bytes_per_value() const { return is_fixed() ? sizeof(uint64_t) : sizeof(float); }
 
-  // Adds `weight` times the gradient of one micro-batch. `terms` is the number of micro-batches in
+  // Adds the gradient of one micro-batch. Tensors that are declared as `averaged` are multiplied by
+  // `weight`, so that their result is a weighted mean. `terms` is the number of micro-batches in
   // the step. `ranges` holds, for each tensor, the range of magnitudes that its fixed-point
   // integers represent (fixed_point.h). Returns the largest floating-point exponent in each tensor,
   // from which the nodes later tell whether that range was suitable.
-  // REQUIRES: each tensor has its declared size, or is empty.
+  // REQUIRES: each tensor has its declared size, or is empty, in which case it adds nothing.
   std::vector<Exponent> add(std::span<const std::span<const float>> tensors, double weight,
                             std::span<const Range> ranges, uint32_t terms);
   // Sets the node's sum to zero. It takes no time, because the next add() overwrites the memory.
@@ -60,7 +61,8 @@ class Accumulator {
   // Adds such sums of another node to `total`. Neither needs to be aligned.
   void combine(std::span<std::byte> total, const std::byte* other) const;
   // Converts `total`, the sums over all nodes, to floats and stores them as the chunk's result.
-  // Tensors that are declared as averaged are divided by the step's total weight.
+  // Tensors that are declared as averaged are divided by the step's total weight, which is the sum
+  // of the weights of its micro-batches.
   void finish(Chunk chunk, const std::byte* total, const StepOutcome& outcome,
               std::span<const Range> ranges);
   // Fills a tensor's result with NaN if any contribution to it was not finite.

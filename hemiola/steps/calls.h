@@ -32,8 +32,8 @@ struct StepCall : Call {
   Op op;
 };
 
-// Waits until the node has the model. The result is the state that the program has to load, or
-// nullopt if the job has started from the program's own initial values.
+// Waits until the node has the model. The result is the state that the program has to load (a
+// Snapshot), or nullopt if the job has started from the program's own initial values.
 struct FetchState : StepCall {
   FetchState() : StepCall(Op::fetch_state) {}
   std::optional<Snapshot> snapshot;  // out
@@ -76,8 +76,9 @@ struct NextMicroBatch : StepCall {
 
 // Asks whether to add a micro-batch that the program has computed to this node's sum of gradients,
 // because another node may have computed the same one sooner. If the claim is accepted, the program
-// adds the gradient with NodeSteps::add() and then calls ReportMicroBatch. It must not let its node
-// act on a change of the set of nodes between the claim and add().
+// adds the gradient with NodeSteps::add() and then calls ReportMicroBatch. Its node must not act on
+// a change of the set of nodes between the claim and add(), so the program makes no other call in
+// between.
 struct ClaimMicroBatch : StepCall {
   ClaimMicroBatch() : StepCall(Op::claim) {}
   Claim claim;  // in: the step and the micro-batch; out: whether it is accepted

@@ -1,6 +1,6 @@
-// The all-reduce of a synchronous training step (state_machine.h). Each node has summed the
-// gradients of its own micro-batches. This class adds up these sums and gives each node the result,
-// without a central node and in bounded memory.
+// The all-reduce of a synchronous training step, whose whole protocol is in steps/state_machine.h.
+// Each node has summed the gradients of its own micro-batches. This class adds up these sums and
+// gives each node the result, without a central node and in bounded memory.
 //
 // The gradient tensors are treated as one long array, which is cut into chunks. The chunks are
 // assigned to the nodes round-robin, and a chunk's node is its *owner*. Every node sends its sum of
@@ -12,9 +12,10 @@
 // A node sends its sum of a chunk only when it has the results of all chunks that are at least a
 // *window* before it. A window is Tuning::window chunks, or one for each node if that is more.
 // Since a result needs the sums of all nodes, the slowest one sets the pace, and nobody buffers
-// more than a window. A node that has computed nothing sends empty messages.
+// more than a window. A node that has computed nothing sends *empty* messages, which have no
+// values.
 //
-// Both messages consist of the chunk's number and its values.
+// Both kinds of message consist of the chunk's number and its values.
 #pragma once
 
 #include <cstdint>

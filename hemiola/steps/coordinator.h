@@ -44,8 +44,9 @@ struct ClusterLink {
 
 class Coordinator {
  public:
-  // `options` must outlive this. `names` holds, by rank (position among the current nodes), the
-  // numbers under which the nodes appear in messages to the user.
+  // `options` says which tensors are summed and with what precision, and must outlive this. `names`
+  // holds, by rank (position among the current nodes), the numbers under which the nodes appear in
+  // messages to the user.
   Coordinator(const Options& options, std::vector<NodeId> names, ClusterLink cluster);
 
   // Takes the messages that messages.h describes as "node -> leader". `out` collects the messages
@@ -57,6 +58,7 @@ class Coordinator {
   // Continues the training from the statuses of all nodes.
   void resume(Outbox& out);
   void resume_planning(Outbox& out);  // the same for local steps: creates `planner_`
+  // Handles a node's report that its training code has reached a local step.
   void on_local_step(NodeId node, LocalStepBegun begun, Outbox& out);
   // An Arrival says that a node's training code has reached a step or a collective operation.
   void on_arrival(NodeId node, const Arrival& arrival, Outbox& out);
@@ -75,6 +77,7 @@ class Coordinator {
   void begin_sum_or_repeat(Outbox& out);
   void commit(Outbox& out);
   void send_to_all(Kind kind, const Bytes& body, Outbox& out) const;
+  // Tells all nodes that the job cannot continue, and why.
   void fail(StepsFailed failure, Outbox& out);
 
   const Options& options_;
@@ -87,7 +90,7 @@ class Coordinator {
   bool has_failed_ = false;
   std::optional<Instant> timer_;  // the earliest one that has not fired
 
-  // The open step.
+  // The open step. `open_` has its number, how often it was repeated, and the fixed-point ranges.
   OpenStep open_;
   std::map<uint32_t, MicroBatchReport> reports_;  // by micro-batch
   std::optional<StepOutcome> outcome_;            // set during the all-reduce

@@ -35,8 +35,8 @@ struct Range {
   // `limit` falls by at most this much per step, so one step with small gradients does not cause an
   // overflow in the next.
   static constexpr int kShrinkPerStep = 2;
-  // The smallest `limit`. The conversion to an integer shifts the mantissa, and from this limit on
-  // it shifts out all bits of a zero or a denormal, so that these become 0.
+  // The smallest `limit`. The conversion to an integer shifts the mantissa, and with this or any
+  // higher limit it shifts out all bits of a zero or a denormal, so that these become 0.
   static constexpr int kMinLimit = 63;
 
   // The largest exponent that fits. Before the first step, gradients are assumed to be about 1.

@@ -1,13 +1,13 @@
 // A node's progress through an *assignment*, the list of micro-batches that it has been told to
 // compute. Micro-batches are the parts into which the batch of a synchronous training step is cut
-// (state_machine.h).
+// (state_machine.h describes the protocol of a step).
 //
 // Normally a node *claims* each micro-batch that it has computed: it asks the leader, the node that
-// coordinates the job, whether it may add the gradient to its sum, or whether another node has
-// computed the same micro-batch first. With hundreds of nodes and short micro-batches, the leader
-// could not answer all claims. So it *leases* some micro-batches to a node, which means that it
-// gives them to nobody else, and the node adds them to its sum without asking. The last micro-batch
-// of an assignment is always claimed, and that claim also asks for more work.
+// coordinates the job, whether it may add the result to its sum of gradients, or whether another
+// node has computed the same micro-batch first. With hundreds of nodes and short micro-batches, the
+// leader could not answer all claims. So it *leases* some micro-batches to a node, which means that
+// it gives them to nobody else, and the node adds them to its sum without asking. The last
+// micro-batch of an assignment is always claimed, and that claim also asks for more work.
 //
 // If the node falls behind, the leader revokes the lease (scheduler.h). The node's event loop,
 // which runs apart from its training loop, answers the revocation, so a training loop that has
@@ -30,6 +30,8 @@ inline constexpr size_t kUpcoming = 8;
 class Lease {
  public:
   Lease() = default;
+  // An assignment consists of the micro-batches `leased`, followed by the one with the number
+  // `index`. Its field `upcoming` only announces later ones, for prefetching.
   explicit Lease(Assignment assignment)
       : left_(assignment.leased.begin(), assignment.leased.end()),
         later_(std::move(assignment.upcoming)) {
@@ -41,7 +43,8 @@ class Lease {
   // Whether the current micro-batch needs no claim.
   bool covers_current() const { return left_.size() > 1; }
 
-  // The first unfinished micro-batch, as an assignment of its own. REQUIRES: is_active().
+  // The first unfinished micro-batch, as an assignment of its own. The following ones become its
+  // `upcoming`, where `steps_ahead` is 0 for those of the current step. REQUIRES: is_active().
   Assignment current() const {
     Assignment single{left_.front(), {}};
     for (size_t i = 1; i < left_.size() && i <= kUpcoming; ++i)

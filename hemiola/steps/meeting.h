@@ -7,14 +7,14 @@
 //
 // - Programs that arrive at different positions would wait for each other forever, so that is an
 //   error.
-// - If a process that has just joined has no model yet, the first program to arrive sends it its
-//   *state*, such as the model and the optimizer's state. The new program loads the state when it
-//   reaches the same position, and the job waits for it there.
+// - If a process that has just joined has no model yet, it receives the *state* of the first
+//   program to arrive, such as the model and the optimizer's state. The new program loads the state
+//   when it reaches the same position, and the job waits for it there.
 // - If the arrivals carry hashes of the model, the nodes that differ from the majority get the
 //   state of a node of the majority.
 //
 // At a step without a comparison or a transfer, a program may proceed at once, so a fast node does
-// not wait for the optimizer of a slow one. Otherwise it waits for all others.
+// not wait for a slow one to finish its optimizer update. Otherwise a program waits for all others.
 #pragma once
 
 #include <cstdint>

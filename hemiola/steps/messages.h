@@ -130,9 +130,9 @@ struct Assignment {
 
 // Kind::lease_returned, node -> leader, answers Kind::revoke_lease, a message without a body by
 // which the leader takes work back from a slow node. The node gives up the last `count`
-// micro-batches of its Assignment, of which `index` is the last. It keeps the one before them,
-// which it may have begun, and will claim it. A node that has already sent its Claim does not
-// answer.
+// micro-batches of its Assignment, of which `index` is the last. It keeps the micro-batch just
+// before those, because it may have begun it, and will send a Claim for that one. A node that has
+// already sent its Claim does not answer.
 struct LeaseReturned {
   uint32_t count = 0;
 
@@ -176,7 +176,7 @@ struct LocalStepBegun {
   static LocalStepBegun read(Reader& in);
 };
 
-// The micro-batches `first` to `end` - 1 of a step that has `total`.
+// The micro-batches `first` to `end` - 1 of a step that has `total` micro-batches.
 struct Share {
   uint32_t first = 0, end = 0, total = 1;
 

@@ -33,15 +33,15 @@ struct NodeSteps {
 
   // Adds the gradients of micro-batch number `index` to the accumulator. The open step has
   // `micro_batches` of them in all. `what` has the gradients, the number of examples, the weight in
-  // the step's means, and `values` to be averaged, such as the loss. Returns a description of the
-  // micro-batch for the leader.
+  // the step's means, and `values` to be averaged, such as the loss. A negative weight stands for
+  // the number of examples. Returns a description of the micro-batch for the leader.
   const MicroBatchReport& add(uint32_t index, uint32_t micro_batches, const Contribution& what) {
     const double weight = what.weight < 0 ? static_cast<double>(what.examples) : what.weight;
     return added.emplace_back(index, what.examples, weight, what.values,
                               accumulator.add(what.tensors, weight, open.ranges, micro_batches));
   }
 
-  const Options options;
+  const Options options;    // of the protocol; equal on all nodes
   Accumulator accumulator;  // sums the gradients
 
   // The program has the job's model, or will get it from `snapshot`.
@@ -50,8 +50,8 @@ struct NodeSteps {
   // program takes it.
   std::optional<Snapshot> snapshot;
 
-  // The open step's number. Gradients are summed as fixed-point numbers, so it also has the range
-  // that these numbers cover for each tensor.
+  // The open step's number and, for each tensor, the range of the fixed-point numbers in which its
+  // gradients are summed.
   OpenStep open;
   std::vector<MicroBatchReport> added;  // the micro-batches of the open step in the accumulator
   // Set while the accumulator has the whole result of the open step, which is not committed yet. A

@@ -74,8 +74,8 @@ class MicroBatchScheduler {
   struct Node {
     bool is_idle = false;
     bool has_had_work = false;  // in the open step
-    // It may still be computing a micro-batch from before the step began again. It would mistake
-    // that one for the first micro-batch of a lease, so it gets no lease.
+    // The node may still be computing a micro-batch from before the step began again. It gets no
+    // lease, because it would mistake the old micro-batch for the first one of the lease.
     bool may_have_old_task = true;
     std::optional<Task> task;
     std::deque<uint32_t> share;  // of the open step: planned for this node, and not assigned yet
@@ -84,6 +84,7 @@ class MicroBatchScheduler {
   };
 
   double seconds_of(const Node& node) const { return node.seconds > 0 ? node.seconds : typical_; }
+  // Divides `count` micro-batches into the nodes' shares of the next step.
   void plan_next_step(uint32_t count);
   // Updates the node's estimate with the time that one micro-batch took.
   void measure(Node& node, double seconds);

@@ -110,7 +110,7 @@ class StepStateMachine : public StateMachine {
   std::optional<Assignment> assignment_;  // a single micro-batch
   Lease lease_;
   std::optional<Claim> claim_answer_;
-  std::optional<StepsFailed> failure_;
+  std::optional<StepsFailed> failure_;  // why the job cannot continue
 };
 
 }  // namespace hemiola::steps

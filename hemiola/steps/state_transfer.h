@@ -4,9 +4,9 @@
 // The sender reads straight from the program's memory while the program waits. It sends the state
 // in chunks (messages of Kind::state_chunk), each of which the receiver confirms
 // (Kind::state_chunk_received). Only a fixed number of chunks, the *window*, may be unconfirmed at
-// a time, so the sender needs no copy of the whole state. The first message has the size of the
-// state and Snapshot::note, and each later one the next bytes. Methods do not send messages
-// themselves, but append them to `out`.
+// a time, so the sender needs no copy of the whole state. The first message contains only the
+// state's length in bytes and Snapshot::note. Each later one contains the next bytes of the state.
+// Methods do not send messages themselves, but append them to `out`.
 #pragma once
 
 #include <cstddef>
@@ -61,8 +61,9 @@ class StateReceiver {
   std::optional<Snapshot> on_chunk(NodeId sender, const Bytes& body, Outbox& out);
 
  private:
-  // This is not a MutableBytes, the usual type of message buffers, whose allocator would keep this
-  // large buffer for reuse after it is freed, just when the first training step needs memory.
+  // The buffer into which the chunks are copied. It is a plain array, because the allocator of
+  // message buffers (MutableBytes) would keep its memory for reuse after it is freed, just when the
+  // first training step needs memory.
   std::shared_ptr<std::byte[]> state_;
   size_t size_ = 0;
   std::string note_;

@@ -16,8 +16,9 @@ struct SumKernels {
   static const SumKernels baseline, avx2, avx512;
 
   // `top` sets the fixed-point scale: a product whose biased exponent is `top` would become an
-  // integer between 2^62 and 2^63 (Range::top()). Products are rounded towards zero, to the same
-  // integers on every machine. Products that are too large for this scale give an arbitrary sum.
+  // integer between 2^62 and 2^63 (Range::top() in fixed_point.h). Products are rounded towards
+  // zero, to the same integers on every machine. Products that are too large for this scale give an
+  // arbitrary sum.
   int (*add_fixed)(uint64_t* sum, const float* values, size_t count, float weight, int top,
                    bool first) = nullptr;
   int (*add_float)(float* sum, const float* values, size_t count, float weight,

@@ -70,7 +70,7 @@ class Checkpoints {
     // the data are finished. The first worker of a node calls it.
     std::function<ProgressLog()> log;
     uint32_t epoch = 0;   // how many epochs are finished
-    double elapsed = 0;   // seconds since the run began
+    double elapsed = 0;   // seconds since the run began, including those before it was resumed
     bool last = false;    // whether this is the run's final checkpoint
     bool forced = false;  // it is written even if none is due
     const TableSet& tables;
@@ -84,9 +84,9 @@ class Checkpoints {
     // resumed run still reports the rows that were lost.
     RowsRecovered recovered{};
     const Contents* held = nullptr;  // if set, it is written instead of the current state
-    // Returns the state of the user's training code. If it is set, worker 0 calls it when a
-    // checkpoint is really taken. The byte ranges that it returns must stay valid until at()
-    // returns.
+    // Returns the state of the user's training code. If it is set, the first worker of node 0 calls
+    // it when a checkpoint is really taken. The byte ranges that it returns must stay valid until
+    // at() returns.
     std::function<ProgramState()> program_state;
   };
   // Takes a checkpoint if one is due according to the configured interval. This is a collective:
@@ -102,7 +102,8 @@ class Checkpoints {
   // failed because a disk was full. `place` gives this node's rank and its number of workers.
   bool settle(const Place& place, WorkerPort& port, const Sum& sum);
   // On node 0: whether workers that have trained for `seconds` without interruption should pause
-  // for a checkpoint. `elapsed` is the time since the run began.
+  // for a checkpoint. `elapsed` is as in Point. The answer is false while `seconds` is less than a
+  // quarter of the interval between checkpoints.
   bool is_overdue(double elapsed, double seconds) const {
     const double every = options_.every.seconds;
     return every > 0 && elapsed - last_elapsed_ >= every && seconds >= every / 4;
@@ -151,6 +152,7 @@ class Checkpoints {
   // Step 2. Returns false if no consistent snapshot was found, because rows kept moving between
   // nodes.
   bool copy(const Point& point, uint32_t sequence, WorkerPort& port, const Sum& sum);
+  // A collective that returns what this node has to write, or nothing if rows kept moving.
   std::optional<Contents> content(const Point& point, WorkerPort& port, const Sum& sum);
   void begin_writing(const Point& point, uint32_t sequence, const Contents& contents);
   // Step 3, after the shards' bytes have been written.
@@ -167,7 +169,7 @@ class Checkpoints {
   const OnSaved on_saved_;
   // Only the first worker of the node writes these.
   std::vector<uint32_t> begun_;       // in order
-  std::atomic<double> last_elapsed_;  // the run's time at the last checkpoint
+  std::atomic<double> last_elapsed_;  // Point::elapsed of the last checkpoint
   // The statistics, except for the three counters below, which the background thread updates.
   CheckpointTotals totals_;
   std::atomic<uint64_t> written_{0}, failed_{0}, bytes_{0};

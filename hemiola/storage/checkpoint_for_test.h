@@ -58,7 +58,7 @@ class QuietPort final : public WorkerPort {
   void post(Call&) override { HEMIOLA_CHECK(false); }
   void wait(Call&) override {}
   Instant now() override { return time_ = time_ + milliseconds(1); }
-  void spend(Duration) override {}
+  void spend(Duration) override {}  // declares computing time to a simulator
   void sleep(Duration) override {}
 
  private:
@@ -69,13 +69,15 @@ class QuietPort final : public WorkerPort {
 // A job whose tables show in which epoch they were saved. In epoch e every float of row k,
 // including the optimiser's state, is k + 1000 e.
 struct CheckpointedJob {
-  // Checkpoints are written to `folder` in the file system `store`, with the options `wanted`.
+  // Checkpoints are written to `folder` in the file system `store`, with the options `wanted`. By
+  // default there is one after every epoch, and it is written through buffers of only 64 bytes.
   CheckpointedJob(std::string folder, uint32_t nodes, const FileStore& store = disk(),
                   CheckpointOptions wanted = {.every = {.epochs = 1}, .buffer_bytes = 64})
       : options(std::move(wanted)) {
     options.folder = std::move(folder);
     for (uint32_t n = 0; n < nodes; ++n) {
       sets.push_back(test_tables(shapes(), n, nodes));
+      // The 0 is the training time before this run, in seconds.
       checkpoints.push_back(std::make_unique<Checkpoints>(
           options, about(), data(), 0,
           [this](Level, const std::string& line) {
@@ -107,7 +109,8 @@ struct CheckpointedJob {
     m.tables = stored_tables(data());
     return m;
   }
-  // The same two tables, in the form in which checkpoints describe them.
+  // The same two tables, in the form in which checkpoints describe them. The numbers are the rows,
+  // the floats in a row, and how many of those floats are parameters (0 means all).
   static JobData data() {
     return {{{{"words", 23, 5, 3, {}}, {}, {}}, {{"plain", 5, 1, 0, {}}, {}, {}}}};
   }
@@ -119,7 +122,8 @@ struct CheckpointedJob {
   // one is due. `last` says that it is the final epoch of the job.
   void epoch(bool last = false, double seconds = 1) {
     elapsed += seconds;
-    // Each epoch adds two finished *passes* (loops over the data) to `progress_log`.
+    // Each epoch adds two finished *passes* (loops over the data) to `progress_log`. The first
+    // has the arbitrary results 0.5 and 10, and the second has none. Both end at `elapsed`.
     progress_log.close(progress_log.pass(), {{0.5, 10}, {}, elapsed});
     progress_log.close(progress_log.pass(), {{}, {}, elapsed});
     const uint32_t now = progress_log.pass() / 2;
@@ -140,7 +144,7 @@ struct CheckpointedJob {
                                  .elapsed = elapsed,
                                  .last = last,
                                  .tables = *sets[n],
-                                 .examples = 10,
+                                 .examples = 10,  // in a pass
                                  .epochs = [&] { return std::vector<EpochRecord>(now); },
                                  .program_state = program_state};
         checkpoints[n]->at(point, port, [&](auto own) { return all_reduce.sum(std::move(own)); });
@@ -153,7 +157,7 @@ struct CheckpointedJob {
     epoch();
     settle();
   }
-  // Waits for the checkpoint that is being written.
+  // Waits for the checkpoint that is being written, as at the end of a successful run.
   void settle() {
     for (const auto& c : checkpoints) c->finish(true);
   }

@@ -29,8 +29,9 @@ struct CheckpointOptions {
   std::string folder;  // where checkpoints are written; all nodes must have access to it
   uint32_t keep = 2;   // how many of the newest checkpoints are kept
   // Checkpoints are numbered, and `resumed` is the one that this run resumed from. `last_before` is
-  // the newest one that existed then. Those after `resumed` up to `last_before` were damaged, and
-  // are deleted. Both are 0 unless the run has resumed from a checkpoint in `folder`.
+  // the newest one that existed then. Checkpoints with resumed < number <= last_before were
+  // damaged, and are deleted. Both numbers are 0 unless the run has resumed from a checkpoint in
+  // `folder`.
   uint32_t resumed = 0, last_before = 0;
   // Data that wait to be written to disk are held in `buffers` buffers of `buffer_bytes` each.
   uint32_t buffer_bytes = 1 << 20;

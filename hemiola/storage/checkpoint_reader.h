@@ -60,11 +60,12 @@ class CheckpointReader {
 
   // Copies a row's values followed by its optimiser state. If the checkpoint holds replicas (a copy
   // of the model for each worker), the result is their mean. REQUIRES: the table is dense (its keys
-  // are 0 to n - 1), and row.size() is its row length.
+  // are 0 to n - 1), and row.size() is the number of floats in a row, including that state.
   void row(TableId table, Key key, std::span<float> row) const;
 
-  // Visits the rows of one partition (a fixed group of keys) of a sparse table (whose keys are any
-  // 64-bit ids), always in the same order. Throws Error if their ids are invalid.
+  // Calls visit(key, row) for each row in one partition (a fixed group of keys) of a sparse table
+  // (whose keys are any 64-bit ids), always in the same order. Throws Error if a key occurs twice
+  // or is in the wrong partition.
   void each_in_partition(TableId table, uint32_t partition, const RowSource::Visit& visit) const;
 
   // Copies a row of one worker's replica. REQUIRES: manifest().averages, which says that the
@@ -91,7 +92,7 @@ class CheckpointReader {
   // A matrix in a file of the checkpoint.
   struct RowsIn {
     std::span<const std::byte> bytes;
-    size_t length = 0;  // of a row
+    size_t length = 0;  // of a row, in floats
     // Copies the first out.size() floats of the row.
     void copy(size_t row, std::span<float> out) const;
   };

@@ -22,6 +22,7 @@ namespace hemiola {
 // knows to belong to this run.
 class CheckpointRows final : public RowSource {
  public:
+  // Gets the severity and the text of a log message.
   using Log = std::function<void(Level, const std::string&)>;
 
   // `begun` has the sequence numbers of the checkpoints that this node began to write

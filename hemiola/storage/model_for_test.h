@@ -75,7 +75,9 @@ class TestRows final : public RowSource {
  public:
   explicit TestRows(const std::vector<TestTable>& tables) : tables_(tables) {}
 
+  // Returns the source's name for log messages. The argument, a checkpoint's number, is ignored.
   std::string open(uint32_t) override { return "a test"; }
+  // Copies one row to `row`. `key` is its index in TestTable::rows, also for a sparse table.
   bool fill(TableId table, Key key, std::span<float> row) override {
     const auto state = std::ranges::copy(tables_[table.value].rows[key.value], row.begin()).out;
     std::fill(state, row.end(), -static_cast<float>(key.value));
@@ -95,8 +97,8 @@ class TestRows final : public RowSource {
   const std::vector<TestTable>& tables_;
 };
 
-// The part of the tables that node `self` holds in a job of `nodes` nodes, with their initial
-// values.
+// The part of the tables that node `self` holds in a job of `nodes` nodes with one worker each. The
+// rows have their initial values.
 inline std::unique_ptr<TableSet> initial_tables(const std::vector<TestTable>& tables, uint32_t self,
                                                 uint32_t nodes) {
   TableSetup setup;
@@ -150,7 +152,8 @@ inline void take_steps(const std::vector<std::unique_ptr<ModelSaver>>& nodes,
 }
 
 // Saves the tables in `folder`, with the metadata in `about`. `known` is the content of the model's
-// known.txt, which holds what predictions need to know of the training data.
+// known.txt, which holds what predictions need to know of the training data, such as the items that
+// each user has rated.
 inline void save_model(const std::string& folder, const Manifest& about,
                        const std::vector<TestTable>& tables, uint32_t nodes = 1,
                        const std::string& known = {}) {

@@ -105,7 +105,7 @@ class ModelSaver {
   Drafts drafts_;
   std::string failure_;  // why saving has failed on this node; empty if it has not
   ErrorCode failure_code_ = ErrorCode::invalid_input;
-  std::optional<std::string> fenced_;  // the folder's manifest when fence() was called
+  std::optional<std::string> fenced_;  // the text of the folder's manifest at the time of fence()
   uint64_t bytes_ = 0;
 };
 

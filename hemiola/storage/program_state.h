@@ -58,8 +58,8 @@ class ProgramStateFile {
                    std::span<const std::span<const std::byte>> parts, Background& background);
 
   // Run this on the background thread after send(). It flushes the file to disk, renames it from
-  // its temporary name to `path`, and returns its entry for the manifest. Throws Error with the
-  // first failure.
+  // its temporary name to `path`, and returns its entry for the manifest. If a write has failed,
+  // it throws the Error of that write.
   StoredFile finish();
 
  private:

@@ -30,6 +30,7 @@ using Sink = Background::Sink;
 
 // A hash of a replica's values, without the optimiser's state. It is an integer that a double
 // represents exactly.
+// `layout` says where each row is in the replica.
 double hash_of_values(float* replica, const ReplicaLayout& layout);
 
 // The tensors of a file. REQUIRES: no worker trains from the constructor until feed() has returned.
@@ -43,6 +44,8 @@ class ShardContent {
   //   values           f32 [rows, columns]
   //   state            f32 [rows, state columns], if there are any
   //   partition_rows   u32 [1024]  only if sparse: this file's number of rows of each partition
+  //
+  // 1024 is the largest number of partitions that a table can have.
   ShardContent(const TableSpec& spec, std::vector<PartitionView> partitions);
   // The partitions that this node owns.
   ShardContent(const TableSet& tables, TableId table)
@@ -122,7 +125,7 @@ class ShardFile {
                    Background& background);
 
   // Run this on the background thread after send(). It syncs the file and renames it to `path`.
-  // Throws Error with the first failure.
+  // Returns the file's name, size and checksum. Throws Error with the first failure.
   StoredFile finish();
 
  private:

@@ -21,8 +21,8 @@
 
 namespace hemiola {
 
-// A stored row has the values and then the optimiser's state. The methods copy as long a prefix of
-// it as `row` has room for. Not thread-safe.
+// A stored row has the values and then the optimiser's state. The methods copy its first floats, as
+// many as fit into `row`. Not thread-safe.
 class StoredRows {
  public:
   // REQUIRES: the checksums of the files in `folder` have been verified. Throws Error if they

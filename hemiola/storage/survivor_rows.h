@@ -4,8 +4,9 @@
 //
 // The model consists of tables (parameter matrices), whose rows are spread over the nodes in groups
 // called partitions. To keep the job's progress, each survivor writes the partitions that it holds,
-// as their owner or as a backup, to a file. The survivor with the lowest rank then merges the files
-// into an ordinary checkpoint. Both steps stream the rows, so they need little memory.
+// as their owner or as a backup, to a file. The survivor that comes first in the list of the job's
+// nodes then merges the files into an ordinary checkpoint. Both steps stream the rows, so they need
+// little memory.
 #pragma once
 
 #include <atomic>

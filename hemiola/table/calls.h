@@ -73,7 +73,7 @@ struct FetchCall : TableCall {
   // is, protected from eviction while the worker points to it.
   std::vector<float*> rows;
   std::vector<uint32_t> slots;
-  size_t fetched = 0;  // if partitions move between nodes: how many were not here
+  size_t fetched = 0;  // in a rotated table: how many partitions were not on this node
   size_t missing = 0;  // the state machine's count of what the call still waits for
 };
 
@@ -142,9 +142,11 @@ struct RowUses {
 // Hands the worker's changes to the state machine, which then acts according to `operation`:
 //
 // tick:    The worker is at `clock` from now on. Done when the staleness bound lets it go on.
-// barrier: Done when all workers have called it. `clock` is then the one at which all continue.
+// barrier: Done when all workers of the job have called it. `clock` is then the one at which all
+//          continue.
 // secure:  Sets `safe_point` to a number that stands for the changes so far, by which the worker
-//          can later tell that they are on a second node. With `wait`, done only when they are.
+//          can later tell that they have reached the backups (copies of the rows on a second node).
+//          With `wait`, done only when they have.
 // release: Nothing more. Done at once, unless too many updates are in flight.
 struct FlushCall : TableCall {
   FlushCall() : TableCall(Operation::tick) {}

@@ -39,12 +39,13 @@ class TableAccess;
 struct ReadTime;
 }  // namespace table
 
+// The base class is the part of this interface that the samplers of random keys use.
 class Client final : public SampledRows {
  public:
   // `tables` is this node's memory of all tables, and `port` the worker's interface to its node.
   Client(TableSet& tables, WorkerPort& port);
-  // Waits for calls in flight. If the generation has ended, it leaves in the TableSet any updates
-  // that it has not yet passed to the state machine.
+  // Waits for its unfinished calls to the state machine. If the generation has ended, it leaves in
+  // the TableSet any updates that it has not yet passed to the state machine.
   ~Client() override;
   Client(const Client&) = delete;
   Client& operator=(const Client&) = delete;
@@ -62,10 +63,10 @@ class Client final : public SampledRows {
   // `out.columns` floats.
   void pull_to(TableId table, std::span<const Key> keys, table::RowTargets out);
   // Applies the table's optimizer to the rows. `updates` has a whole row for each key if the table
-  // simply adds its updates (it has no optimizer), and otherwise a gradient of the row's values.
-  // Keys may repeat, and `step` has the optimizer's current learning rate. This worker sees the
-  // result at once, and others see it when this worker has called tick(), or earlier. If the call
-  // throws, it has changed nothing.
+  // simply adds its updates (it has no optimizer), and otherwise a gradient of the row's values,
+  // which are its columns without the optimizer's state. Keys may repeat, and `step` has the
+  // optimizer's current learning rate. This worker sees the result at once, and others see it when
+  // this worker has called tick(), or earlier. If the call throws, it has changed nothing.
   void push(TableId table, std::span<const Key> keys, std::span<const float> updates,
             OptimizerStep step = {});
 
@@ -155,8 +156,8 @@ class Client final : public SampledRows {
 
   // Returns an increasing number that stands for all changes of this worker so far. Once
   // safe_point() has reached it, the changes are in the backups (duplicates of the rows on other
-  // nodes) and survive the failure of a node. With `wait`, secure() blocks until then, and also
-  // until a round trip to the node that has this node's backups is complete. Without backups it
+  // nodes) and survive the failure of a node. With `wait`, secure() blocks until then. It also
+  // waits for a round trip to the node that has this node's backups. Without backups it
   // returns 0. In *strict* tables, which make training bitwise reproducible, updates take effect
   // only at the end of the step, so secure() first calls tick() if there are such updates.
   uint64_t secure(bool wait);
@@ -174,20 +175,24 @@ class Client final : public SampledRows {
 
  private:
   std::optional<Key> change_reservation(TableId table, std::span<const Key> wanted);
+  // Validates the arguments, and returns the object that reads and updates the table's rows.
   table::TableAccess& access(TableId table, std::span<const Key> keys) const;
+  // The worker's clock, and the clock below which a read must see all updates.
   table::ReadTime read_time(TableId table) const;
   // Waits for the requests for rows in `fetches_`, and for any further ones that they lead to.
   void finish_pulls();
+  // Returns a call that will pass this worker's changes to the state machine and then ask it for
+  // `operation`, such as a tick or a barrier.
   table::FlushCall& prepare_flush(table::TableCall::Operation operation);
 
   TableSet& tables_;
   Clock clock_;
-  Clock floor_;                      // the clock after the last barrier
+  Clock floor_;  // the clock after the last barrier; reads see all updates from below it
   bool has_strict_updates_ = false;  // in the current clock
   std::vector<TableStats> stats_;
-  std::unique_ptr<table::CallPoster> calls_;
+  std::unique_ptr<table::CallPoster> calls_;                 // makes the calls to the state machine
   std::vector<std::unique_ptr<table::TableAccess>> access_;  // by table
-  std::vector<table::Intent> intents_;      // hints of intend(), to be sent with the next call
+  std::vector<table::Intent> intents_;      // from intend(), not yet passed to the state machine
   std::vector<table::FetchCall*> fetches_;  // that the current pull waits for
   SamplerSet samplers_;
 };

@@ -109,7 +109,7 @@ struct PullHead {
 struct RowsHead {
   uint64_t applied = 0;  // the number of the receiver's last push that these rows contain
   uint32_t request = 0;  // if not 0, these are all rows of that pull, without their keys
-  uint32_t cache = 0;
+  uint32_t cache = 0;    // which of the receiver's caches, as in PullHead
   CopyMode mode{};
   Clock complete;  // the rows contain all updates of earlier clocks
 };
@@ -144,7 +144,7 @@ struct PartitionHead {
 // Begins an inventory, a node's list of the partitions of which it has copies.
 struct InventoryHead {
   uint64_t identity = 0;       // identifies the sending process; never 0
-  uint64_t newest_source = 0;  // the number of the sender's newest checkpoint; 0 if it has none
+  uint64_t newest_source = 0;  // the number of the newest checkpoint that it knows of, or 0
 };
 
 // An entry of an inventory, which describes a node's copy of a partition.
@@ -162,7 +162,9 @@ struct RotatedRecord {
   uint64_t has_copy = 0;
   uint64_t version = 0;
   uint64_t safe_version = 0;  // the latest that is known to be on two nodes
-  uint64_t given_to = 0;  // without backups: the identity of the node that got it from the sender
+  // If the job keeps no backups: InventoryHead::identity of the node to which the sender has given
+  // the partition. Otherwise 0.
+  uint64_t given_to = 0;
 };
 
 }  // namespace hemiola::table

@@ -76,8 +76,8 @@ struct NodeTable {
   std::atomic<uint64_t> relocations{0};
 
   // Keeps the changes that workers could not pass to the event loop before the generation ended.
-  // `owned` lists the changed rows that this node owns, and `remote` has the updates of other
-  // nodes' rows.
+  // The event loop handles them in RowService::end_generation(). `owned` lists the changed rows
+  // that this node owns, and `remote` has the updates of other nodes' rows.
   void leave_unreported(std::span<const OwnedRow> owned, RemoteUpdates remote);
   struct Unreported {
     std::mutex mutex;

@@ -16,8 +16,8 @@ namespace hemiola::table {
 // A view of records in a message or in the log that keeps sent updates for resending.
 class Records {
  public:
-  // nullopt unless `bytes` are whole records with valid keys. `row_bytes` is the size of an encoded
-  // row, or 0 for a list of keys alone.
+  // nullopt unless `bytes` are whole records whose keys are in the table's range. `row_bytes` is
+  // the size of an encoded row, or 0 for a list of keys alone.
   static std::optional<Records> read(std::span<const std::byte> bytes, const RowFormat& format,
                                      size_t row_bytes) {
     const size_t size = format.key_bytes() + row_bytes;
@@ -51,7 +51,7 @@ inline void put_keys(Writer& writer, const RowFormat& format, std::span<const Ke
 
 // Collects keys for several nodes, and sends each its list in one message. In send(), `frames` is
 // the buffer of outgoing messages, and `kind` is the type of the messages (Section is the enum of
-// these types).
+// these types). Frames::open() starts a message of the given size, and returns a Writer for it.
 class KeyLists {
  public:
   void add(NodeId to, Key key) { lists_[to].push_back(key); }

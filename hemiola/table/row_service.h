@@ -27,15 +27,19 @@ namespace hemiola::table {
 
 class RowService final : public TableService {
  public:
+  // `table` has this node's rows, caches and log of sent updates. `context` has what all tables
+  // share, such as the node's rank, the current time and the outgoing messages.
   RowService(Context& context, NodeTable& table);
 
   // The start of a generation. The nodes exchange *inventories*, which list the groups of rows that
   // each has. plan() chooses the owners from them, and hand_over() moves the rows there.
-  // `lost_rows` supplies rows that no node has any more.
+  // `lost_rows` supplies rows that no node has any more. plan() returns false if an inventory is
+  // malformed, and hand_over() returns false while it has work left.
   void write_inventory(Writer& writer) const override { Handover::write_inventory(table_, writer); }
   bool plan(std::span<const Bytes> inventories) override;
   bool hand_over(LostRows& lost_rows) override { return handover_->proceed(lost_rows); }
   void start() override;
+  // Whether the start of the generation is complete on this node, so that workers may proceed.
   bool is_ready_for_workers() const override;
   // Whether the rows of this node have exactly the backups that they should have.
   bool is_replicated() const override;
@@ -53,7 +57,8 @@ class RowService final : public TableService {
 
   // The calls of workers. fetch() reads rows, push() updates them, and intend() announces rows that
   // will be used soon (*intents*). flush() passes on changes that were made through pointers to
-  // rows, and expire() removes rows that have not been updated for long.
+  // rows, and expire() removes rows that have not been updated for long. `part` has a push's
+  // updates to this table, and `uses` lists the rows to which the worker had pointers.
   void fetch(FetchCall& call) override;
   void push(const TableCall& call, TablePush& part) override;
   void intend(const TableCall& call, std::vector<Intent>& intents) override;
@@ -66,7 +71,7 @@ class RowService final : public TableService {
   // flushed() returns the latest number. is_delivered() says whether the messages up to such a
   // number count as delivered, so that a worker's new clock may be announced to other nodes. In a
   // small job it is enough that they were sent. In a large one, their receivers must have confirmed
-  // them (clock_tree.h).
+  // them, because clocks are then announced through a tree of nodes (clock_tree.h).
   uint64_t flushed() const override { return table_.log.last_number(); }
   bool is_delivered(uint64_t flushed) const override;
   // A *commit* brings all updates so far into the backups. `hurry` says that a worker waits for it.
@@ -80,7 +85,8 @@ class RowService final : public TableService {
   void add_bookkeeping(TableStateMachine::Bookkeeping& sum) const override;
 
  private:
-  // The objects that work on one of the node's caches of copies.
+  // The objects that work on the node's cache of copies with the index `number`. The workers share
+  // one cache, unless training must be reproducible bit by bit; then each has its own.
   struct CacheParts {
     CacheParts(RowService& service, uint32_t number);
 

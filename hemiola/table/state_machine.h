@@ -26,9 +26,9 @@ class TableStateMachine : public StateMachine {
  public:
   // When the state machine is told that the links to all nodes are up (Connected), it runs the
   // recovery if necessary, which settles who owns each partition. It reports StateReady when
-  // workers may start. A node that is leaving runs it too, and only transfers its rows to the
-  // others. `lost_rows` supplies partitions that no node has any more, from a checkpoint. The
-  // arguments must outlive this.
+  // workers may start. A node that is leaving also has this state machine, which then only
+  // transfers its rows to the others. `lost_rows` supplies partitions that no node has any more,
+  // from a checkpoint. The arguments must outlive this.
   explicit TableStateMachine(TableSet& tables, RowSource* lost_rows = nullptr);
   ~TableStateMachine() override;
 
@@ -42,13 +42,14 @@ class TableStateMachine : public StateMachine {
 
   // How many rows of failed nodes this node has recovered. Valid once it has reported StateReady.
   RowsRecovered rows_recovered() const;
-  // Whether each partition that this node owns is stored on exactly the nodes that should store it.
+  // Whether each partition that this node owns has backups on exactly the nodes that should have
+  // one.
   bool is_replicated() const;
 
   // The sizes of what the protocol stores besides rows. They must not grow with time.
   struct Bookkeeping {
     size_t log_bytes = 0;          // updates that may have to be sent again
-    size_t directory_entries = 0;  // owned rows whose copies on other nodes are kept fresh
+    size_t directory_entries = 0;  // owned rows whose changes are sent to other nodes' caches
     // In tables whose partitions move to the node that needs them (rotation/rotation.h): the
     // partitions that this node keeps as backups.
     size_t retained_partitions = 0;

@@ -36,6 +36,7 @@ class TableService {
   virtual bool hand_over(LostRows& lost_rows) = 0;
   // Called when all nodes have their partitions.
   virtual void start() = 0;
+  // Whether the recovery has come far enough for this node's workers to train.
   virtual bool is_ready_for_workers() const = 0;
   // The partitions that this node owns have exactly the backups (copies on other nodes) that they
   // should have: none is missing, and none is superfluous.
@@ -48,7 +49,8 @@ class TableService {
   // Handles one section, which is the part of another node's message that concerns this table.
   // Returns false if it is malformed.
   virtual bool take(const ReceivedSection& section) = 0;
-  // Is called after every event, and sends whatever is due.
+  // Is called after every event, such as a message, a timer or a worker's request, and sends
+  // whatever is due.
   virtual void poll() = 0;
   // This node's rows now contain all updates of clocks (training steps) below `complete`.
   // `at_barrier` says that the workers have reached this clock by meeting at a barrier.
@@ -88,6 +90,7 @@ class TableService {
   // Whether some updates reach the backups only by a commit. Commits are then needed at regular
   // intervals, even if no worker asks for one.
   virtual bool holds_back_updates() const = 0;
+  // The minimum time between the starts of two commits, unless a worker is waiting.
   virtual Duration time_between_commits() const = 0;
 
   // Adds to `sum` the sizes of what the protocol stores besides rows, such as its log of updates.

@@ -147,9 +147,9 @@ class TableSet {
   // The clock (count of steps) of the slowest worker. This node's rows contain all updates of
   // earlier clocks.
   std::atomic<int32_t> slowest{0};
-  // Whether some partitions have backups on other nodes, or have yet to move to new owners. Only
-  // then does Client::secure(), which makes a worker's updates survive the failure of its node,
-  // have something to wait for.
+  // Whether there are partitions that have backups on other nodes, or that must still move to new
+  // owners. Only then does Client::secure(), which makes a worker's updates survive the failure of
+  // its node, have something to wait for.
   std::atomic<bool> has_backups{false};
   // Client::secure() returns increasing numbers. Once this has reached such a number, the changes
   // that the worker made before that call are in the backups.
@@ -169,6 +169,7 @@ class TableSet {
   void prepare_generation();
   // The tables of this set that hold a table of the model.
   std::span<const std::unique_ptr<table::NodeTable>> parts_of(TableId model_table) const;
+  // Throws Error unless random rows can be drawn from the table and the keys that `source` names.
   void check(const Sampling::Source& source) const;
 
   const TableSetup setup_;

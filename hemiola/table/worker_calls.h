@@ -54,8 +54,8 @@ class WorkerCalls {
 
   // Passes a worker's updates on to the tables, for example at the end of a step or at a barrier.
   void flush(FlushCall& call);
-  // Returns a node, if there is one, that lags so far behind in confirming this node's updates that
-  // workers must wait.
+  // Returns a node, if there is one, that lags so far behind in acknowledging this node's updates
+  // that workers must wait.
   std::optional<NodeId> backlog() const;
   bool may_complete(const TableCall& call) const;
   std::string reason_for_waiting(const TableCall& call) const;

@@ -42,9 +42,9 @@ class FileTransfer {
   void send(const std::string& path, const std::string& name) const;
   // Returns the content of a file of at most kFileChunk bytes.
   std::string read(const std::string& name) const;
-  // Reads up to kFileChunk bytes from `offset` on. If `patient` is set, it keeps waiting through
-  // interruptions. Otherwise it fails when the connection breaks, or when no answer comes for a few
-  // seconds while the set of nodes changes.
+  // Reads up to kFileChunk bytes from `offset` on. If `patient` is set, it keeps waiting, and
+  // resends the request after a broken connection. Otherwise it fails when the connection breaks,
+  // or when no answer comes for a few seconds while the set of nodes changes.
   FileAnswer read_chunk(const std::string& name, uint64_t offset, bool patient) const;
 
  private:
@@ -56,7 +56,8 @@ class FileTransfer {
 };
 
 // Maps a name to a local path, and throws Error if other nodes may not access that file. For reads,
-// an empty path means that the file is not ready yet (FileAnswer::kNotReady).
+// an empty path means that the file does not exist yet. The server then answers
+// FileAnswer::kNotReady, which tells the other node to ask again later.
 using FilePlaces = std::function<std::string(const std::string& name)>;
 // Resolves relative names inside the folder and rejects all others.
 FilePlaces files_in(std::string folder);

@@ -89,8 +89,8 @@ class Block {
   double examples_;
 };
 
-// How a model is evaluated. The evaluation is cut into parts, which the workers share like blocks.
-// Every part gives some numbers, and the metrics are computed from their sums.
+// How a model is evaluated. The evaluation is cut into parts, which are assigned to workers like
+// blocks. Every part gives some numbers, and the metrics are computed from their sums.
 struct Evaluation {
   uint32_t parts = 1;
   size_t sums = 1;  // how many numbers a part gives
@@ -100,8 +100,8 @@ struct Evaluation {
   // Computes the metrics from the sums over all parts.
   std::function<std::vector<Metric>(std::span<const double> sums)> metrics;
   // Optional, for the synchronisation scheme "rotate", under which partitions of rows move between
-  // nodes: returns the partition that a part reads in the first declared table. The part then
-  // runs on the node that has this partition.
+  // nodes: returns the number of the partition that a part reads in the first declared table. The
+  // part then runs on the node that has this partition.
   std::function<Key(uint32_t part)> partition_of = {};
 };
 

@@ -59,7 +59,8 @@ struct Description {
   // limit, so the progress display leaves it out.
   bool stops_early = false;
 
-  // Evaluates the saved model of a run that is stopped between two evaluations.
+  // The functions that compute the model's metrics. They are used if a run stops and saves a model
+  // that has changed since it was last evaluated.
   std::optional<Evaluation> final_evaluation = {};
   // Called once on every node that resumes. `other_data` says that the training data differ from
   // those of the checkpoint. It may throw Error to refuse the checkpoint.

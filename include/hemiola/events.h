@@ -171,8 +171,8 @@ struct RunFinished {
   std::string folder;        // the run's folder, with summary.json; may be empty
   bool ended_early = false;  // it was asked to stop before it had done all its work
   uint32_t epochs = 0;       // complete ones
-  uint64_t samples = 0;
-  double seconds = 0;
+  uint64_t samples = 0;      // the number of examples trained on in the whole run
+  double seconds = 0;        // from the first step to the last evaluation
   // The loss of the model that the run delivers, which is that of its last or of its best epoch; 0
   // if there is no loss.
   double loss = 0;
@@ -242,8 +242,9 @@ class EventStream {
   void text(std::string_view lines) { emit(TextOutput{std::string(lines)}); }
   void log(Level level, std::string_view line);
 
-  // Whether a listener has use for a Progress event, and the last one is at least 200 ms old. This
-  // costs one reading of the clock, so a training loop may ask after every step.
+  // Whether a listener has use for a Progress event, and the last one is at least 200 ms old. Such
+  // listeners are the events file, the constructor's `listener`, and a terminal unless the output
+  // is quiet. This costs one reading of the clock, so a training loop may ask after every step.
   bool wants_progress() const;
   // After this call, wants_progress() no longer requires such a listener. The performance report
   // needs this, because it is made partly from Progress events.

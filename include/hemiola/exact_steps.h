@@ -102,8 +102,8 @@ struct ExactModel {
   std::vector<SummedTensor> tensors;
 
   // Returns the state as one sequence of bytes, in parts so that large tensors need not be copied.
-  // The engine calls `save` while the program is in one of the engine's functions. The parts must
-  // stay valid and unchanged until that function returns.
+  // `save` runs during a call from the program to the engine. The parts must stay valid and
+  // unchanged until that call returns.
   std::function<std::vector<std::span<const std::byte>>()> save;
   // Replaces the state by what `save` has returned in another worker, or for a checkpoint.
   std::function<void(std::span<const std::byte>)> load;
@@ -114,11 +114,11 @@ struct ExactModel {
 
   SumPrecision precision = SumPrecision::fixed64;
   // Lines "key = value" that must be equal in all workers, such as shapes, or a hash of parameters
-  // that are never sent. A node that differs is refused.
+  // that are never sent. A process in which they differ is not admitted to the job.
   std::string identity = {};
   std::string state_file = "state.bin";  // the file of a checkpoint that has the bytes of `save`
 
-  AveragedValues averaged = {};  // needed under an averaging scheme (Run::averages())
+  AveragedValues averaged = {};  // needed if Run::averages() reports an averaging scheme
 };
 
 // What one micro-batch adds to a step.
@@ -158,7 +158,7 @@ class ExactSteps {
   // Loops over the steps 0 to count - 1. A process that is catching up starts at the job's current
   // step. The loop may be used inside or outside of Run::epochs(), and its body may call collective
   // operations. All workers may leave it together with `break`. Between two steps the job may write
-  // a checkpoint, or stop on request.
+  // a checkpoint, or stop if it has been asked to from outside.
   Loop<uint64_t> steps(uint64_t count);
   // This worker's share of the micro-batches 0 to count - 1 of the current step, which may be none.
   // The body must call contribute(), and must not leave the loop. When the loop ends, the step is
@@ -173,7 +173,8 @@ class ExactSteps {
   // if a contribution to it was not finite. After a local step it is always empty.
   std::span<float> result(size_t tensor) const;
   const StepTotals& totals() const;
-  // Whether the current step is a local one. Under "diloco" the first steps are exact.
+  // Whether the current step is a local one. Under "diloco", training begins with exact steps; the
+  // setting sync.warm_start gives their share of the training.
   bool is_local() const;
 
   // The micro-batches that this worker will probably get next, in order, so that it can prefetch

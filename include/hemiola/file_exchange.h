@@ -29,15 +29,16 @@ namespace hemiola {
 
 class FileExchange {
  public:
-  // Returns the local path of the file with this name, or an empty string if the file is not ready
-  // yet and the peer should wait for it. Throws Error if this node does not have the file.
+  // Returns the local path of the file with this name, or an empty string if this node will have
+  // the file later and the peer should wait for it. Throws Error if this node cannot provide it.
   using Locator = std::function<std::string(const std::string& name)>;
 
   virtual ~FileExchange() = default;
 
   // Answers the requests of peers with `locate`, which runs in a background thread. An empty
-  // `locate` offers nothing. Every node of a job that fetches files must call this, because peers
-  // wait for the first call. Once it returns, the previous locator is no longer in use.
+  // `locate` offers nothing. Every node of a job that fetches files must call this, because
+  // requests to a node wait until it has done so. Once the call returns, the previous locator is no
+  // longer in use.
   virtual void offer(Locator locate) = 0;
 
   // Copies a file from the first peer that has it. The file appears at `path` complete or not at

@@ -26,7 +26,7 @@
 
 namespace hemiola {
 
-struct Config;
+struct Config;  // the settings of a job (config.h)
 
 // ---- Supervising a job
 
@@ -56,9 +56,9 @@ int launch(const Config& config, const LaunchOptions& options);
 //
 // `PROGRAM membership-store PATH` serves the job's membership on a Unix socket until it is killed.
 [[noreturn]] void serve_membership_store(const std::string& path);
-// `PROGRAM node --exec -- COMMAND...` runs on another host, with the supervisor's connection as its
-// standard input. It runs the command, and returns an exit code that tells the supervisor how the
-// node has ended.
+// `PROGRAM node --exec -- COMMAND...` runs on another host, with the ssh connection from the
+// supervisor as its standard input. It runs the command, and returns an exit code that tells the
+// supervisor how the node has ended.
 int run_remote_wrapper(const std::vector<std::string>& command);
 
 // ---- Resizing a running job

@@ -33,8 +33,8 @@
 // A process that replaces a failed one, or resumes from a checkpoint, starts the program from the
 // top and catches up with the job. When it reaches epochs() or commit(), the variables registered
 // with state() are restored, and it jumps to the current iteration. Collective operations that the
-// job has already completed return their recorded results at once. Pushes that the program makes on
-// its way to such an operation are ignored, because the tables contain them already. Other
+// job has already completed return their recorded results at once. Pushes that come before such a
+// completed operation are ignored, because the tables contain them already. Other
 // variables are not restored, so everything that must outlive an iteration belongs in a table, a
 // replica() or state().
 //
@@ -93,6 +93,8 @@ class Run {
   // Declarations. All workers make the same ones, before any other call.
 
   Table table(const std::string& name, const TableShape& shape);
+  // Takes the engine's own description of a table. `details` can name the rows, and assign ranges
+  // of them to partitions (groups of rows).
   Table table(TableSpec spec, TableDetails details = {});
   // Registers `values` as this worker's copy of a dense model. The program computes in it, and
   // step() averages it with the other workers' copies when the scheme says so. After a collective
@@ -116,12 +118,13 @@ class Run {
   // Declares a sampler that draws the rows of a table in proportion to `weights`, or uniformly if
   // there are none.
   KeySampler sampler(const Table& table, std::vector<float> weights = {});
-  KeySampler sampler(SamplerSpec spec);
+  KeySampler sampler(SamplerSpec spec);  // the same for a range of a table's keys
   // Registers maintenance on the tables, which runs while nobody trains. `when` selects the
   // moments; for example, `start` is whenever training starts or resumes, or the membership has
   // changed. Each time, every worker calls `action` once per round, for `rounds` rounds. A barrier
-  // follows each round, so a round sees what all workers have written in the one before.
-  // For example, a topic model rebuilds its counts, which a failure may have left half updated:
+  // follows each round, so a round sees what all workers have written in the one before. The
+  // `Parameters` argument gives zero-copy access to the tables. For example, a topic model rebuilds
+  // its counts, which a failure may have left half updated:
   //
   //   run.hook(Hook::When::start, 2, [](const Hook& hook, Parameters& rows) {
   //     if (hook.round == 0) clear_counts(rows, hook.worker, hook.workers);
@@ -185,8 +188,8 @@ class Run {
   Loop<Examples> blocks(size_t count, size_t size, Purpose purpose = Purpose::training);
   // Calls `body` for this worker's share of the blocks that `plan` lists, with zero-copy access to
   // the rows. A change of the membership aborts `body` with an exception, which it must let
-  // propagate. Every block whose updates were not yet safe from a node's failure is then repeated,
-  // possibly by another worker.
+  // propagate. Every block whose updates would not yet have survived the failure of its node is
+  // then repeated, possibly by another worker.
   //
   // To save time, an evaluate() or an end of the epoch that directly follows this call does not
   // synchronise the tables again. A program that pushes or steps in between must therefore call
@@ -208,7 +211,7 @@ class Run {
   // Inside a block: adds `value` to the loop's sum number `which`, for example to the loss. After
   // the loop, totals()[which] has that sum over the blocks of all workers.
   void add(double value, size_t which = 0);
-  // The totals of the last loop over blocks.
+  // The sums of add() and the number of examples in the last loop over blocks.
   const Totals& totals() const;
 
   // Ends a step, which is one update of the model such as a mini-batch. `examples` is the number of
@@ -237,7 +240,7 @@ class Run {
   std::vector<int64_t> owned_keys(const Table& table);
   // One worker runs `action` while the others wait. If its node fails, another worker repeats it.
   void once(const std::function<void()>& action);
-  // Writes a checkpoint now, in addition to those of the setting checkpoint.every.
+  // Writes a checkpoint now, in addition to the periodic ones (the setting checkpoint.every).
   void checkpoint();
   // Saves the tables as the run's model now, in place of an earlier one. finish() then keeps this
   // model, so calling it after each improvement keeps the best. If the disk fails, training
@@ -306,7 +309,9 @@ Run join(const Config& config = {});
 // The argument of Program::prepare, which may copy these fields and keep using the copies after it
 // has returned.
 struct Preparation {
-  std::string resumed_from;             // the folder of the checkpoint; empty: none, or not known
+  // The folder of the checkpoint from which the run resumes, if any. It is always empty if the
+  // membership is kept in etcd or a shared folder, because a node may then learn it only later.
+  std::string resumed_from;
   std::shared_ptr<FileExchange> files;  // copies files between nodes; null in a one-node job
   std::shared_ptr<EventStream> events;  // as Run::events()
   bool first_node = true;               // this is node 0, and not a process that joins later
@@ -321,7 +326,7 @@ struct Program {
   std::function<void(const Preparation&)> prepare;
   std::function<void(Run&)> work;
   // Optional: is called after `prepare`, and may return settings with a different scheme or other
-  // options of synchronisation (the section [sync]), for example because the model has turned out
+  // options of synchronisation (the settings sync.*), for example because the model has turned out
   // to be too large for replicas. Nodes that end up with different schemes refuse to train
   // together.
   std::function<std::optional<EngineSettings>()> revise_settings = {};

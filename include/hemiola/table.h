@@ -47,8 +47,8 @@ class RowCopies;
 // The initial values of a table's rows. The default is zeros. Random values depend only on the
 // job's seed, the table and the row, so every node computes the same ones.
 struct Init {
-  Initialiser rule = {};
-  std::shared_ptr<const std::vector<float>> values = {};
+  Initialiser rule = {};  // which of the four functions below has made this, and its numbers
+  std::shared_ptr<const std::vector<float>> values = {};  // the argument of values(), or null
 };
 Init constant(double value);
 Init uniform(double low, double high);
@@ -56,9 +56,9 @@ Init normal(double deviation);
 // All rows, one after the other. Every worker must give the same values.
 Init values(std::vector<float> row_after_row);
 
-// Sparse tables and tables with an optimizer cannot have partitions. They need a scheme of the
-// parameter-server kind, and not one that averages each worker's own copy (replica) of the model.
-// The default schemes are suitable.
+// Sparse tables and tables with an optimizer cannot have partitions. Such tables also need a scheme
+// of the parameter-server kind, and not one that averages each worker's own copy (replica) of the
+// model. The default schemes are suitable.
 struct TableShape {
   // The keys are 0 to rows - 1. With 0 the table is sparse, and any 64-bit number is a key.
   uint64_t rows = 0;
@@ -94,10 +94,11 @@ struct TableShape {
   // set of nodes has changed or the job has resumed from a checkpoint.
   uint64_t admit_after = 1;
   // A row that no push has changed for at least so many steps is removed, and its key starts
-  // afresh. With 0 rows stay. The job's count of steps is that of its busiest worker. Rows are
-  // removed only in collective operations, so an endless stream of data must be cut into a series
-  // of loops over blocks. If these loops are much shorter than `expire_after`, a row is gone at
-  // most about 1.5 * expire_after steps after its last push.
+  // afresh. With 0 rows stay. Between two collective operations, the job's count of steps grows by
+  // the largest number of steps that any one worker has taken. Rows are removed only in collective
+  // operations, so an endless stream of data must be cut into a series of loops over blocks. If
+  // these loops are much shorter than `expire_after`, a row is gone at most about
+  // 1.5 * expire_after steps after its last push.
   uint64_t expire_after = 0;
 };
 
@@ -142,7 +143,7 @@ class RowsOf {
   friend class runtime::RowCopies;
 
   Float* values_ = nullptr;
-  const uint32_t* places_ = nullptr;
+  const uint32_t* places_ = nullptr;  // for each key, the index of its row in values_
   size_t stride_ = 0, length_ = 0, size_ = 0;
   std::shared_ptr<const void> memory_;
 };

@@ -23,11 +23,11 @@ inline nb::object python_text(std::string_view text) {
 }
 
 void bind_arrow(nb::module_& m);   // reading data through Apache Arrow's C interface
-void bind_lines(nb::module_& m);   // Python values as lines of text or as in-memory training data
+void bind_lines(nb::module_& m);   // converting Python values into text lines or in-memory data
 void bind_models(nb::module_& m);  // saved models and their predictions
 void bind_train(nb::module_& m);   // training a built-in model in Python's process
 void bind_launch(nb::module_& m);  // messages between a node and the process that supervises it
-void bind_run(nb::module_& m);     // hemiola::Run, the API for training loops (worker.h)
+void bind_run(nb::module_& m);     // hemiola::Run, the API for users' own training loops
 // What a training run reports, such as its epochs and node failures, and its HTML report.
 void bind_reports(nb::module_& m);
 void bind_saved_tables(nb::module_& m);  // reading a saved model's parameter matrices

@@ -89,9 +89,9 @@ struct JoinedRun {
 // Thread safety: all methods need the GIL, and one thread at a time may be in a call.
 class PythonWorker {
  public:
-  // Joins the job. `fetch_checkpoint` is None, or a function that copies a checkpoint to this
-  // machine and returns its folder. Each of the queues gets all events (reports on the job's
-  // progress) of this process.
+  // Joins the job. `fetch_checkpoint` is None, or a function without arguments that copies the
+  // newest checkpoint from elsewhere, such as an object store, to this machine and returns its
+  // folder. Each of the queues gets all events (reports on the job's progress) of this process.
   PythonWorker(Config config, nb::object fetch_checkpoint,
                std::vector<std::shared_ptr<EventQueue>> queues);
   ~PythonWorker();
@@ -174,7 +174,7 @@ class PythonWorker {
   // the results of the epochs so far.
   std::span<const EpochRecord> history() const;
   // The path of the directory with the run's checkpoints, model and reports. It is empty until
-  // training has begun, and known only to the node that was the job's first leader.
+  // training has begun, and known only to the node that coordinated the job at that time.
   std::string folder() const;
   // Ends this worker's part in the job with a failure, and tells the other nodes.
   void fail(const std::exception& error);
@@ -215,8 +215,9 @@ class PythonWorker {
 
   std::list<nb::object> kept_;  // keeps the objects of such handles alive
   std::list<PythonArray<float>> replicas_;
-  std::list<PythonBuffer> saved_parts_;  // the buffers from `save`, until the current call ends
-  std::shared_ptr<JoinedRun> joined_;    // null after close()
+  // The buffers that the `save` of declare_exact_steps() has returned, until the current call ends.
+  std::list<PythonBuffer> saved_parts_;
+  std::shared_ptr<JoinedRun> joined_;  // null after close()
   std::optional<ExactSteps> exact_;
   uint64_t loops_opened_ = 0;
   const std::shared_ptr<AnnouncedFolder> folder_ = std::make_shared<AnnouncedFolder>();
@@ -225,8 +226,8 @@ class PythonWorker {
   const pid_t process_;
   // The number of nested calls in progress.
   int depth_ = 0;
-  std::thread::id caller_;               // if depth_ > 0
-  bool is_leaving_loop_ = false;         // in a destructor, so callbacks must not throw
+  std::thread::id caller_;               // the thread that makes these calls
+  bool is_leaving_loop_ = false;         // in a loop's destructor, so callbacks must not throw
   bool callback_failed_ = false;         // stays set
   std::exception_ptr callback_failure_;  // until it is raised
 };

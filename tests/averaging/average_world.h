@@ -38,7 +38,7 @@ struct Trial {
   uint64_t seed = 1;
   uint32_t nodes = 4;
   uint32_t workers_per_node = 1;
-  AverageOptions options;
+  AverageOptions options;  // the scheme and its settings
   // The matrices of which a replica consists. Together they have `floats` numbers, without padding.
   // If this is empty, there is one.
   std::vector<TableSpec> tables;
@@ -61,10 +61,11 @@ struct Trial {
   // filled with NaN during that time, so that a read by the engine spoils the results.
   uint32_t borrowed_arrays = 0;
   // The number of values in a borrowed replica that are not trained, like the running statistics of
-  // batch normalisation. They come after the parameters in all vectors below.
+  // batch normalisation. They follow the parameters in the spans that `initialise` and `change`
+  // get, and in Result::after_means.
   uint32_t statistics = 0;
-  // Sets a borrowed replica before the first mean, which for such replicas precedes all steps. If
-  // this is empty, all are zeros, and the engine is told that they are equal.
+  // Sets the initial values of a borrowed replica. Such replicas take their first mean before any
+  // step. If this is empty, all are zeros, and the engine is told that they are equal.
   std::function<void(WorkerId, std::span<float>)> initialise;
   // A worker whose borrowed replica does not count in the first mean, as if it had just joined.
   WorkerId without_model = kNoWorker;
@@ -81,10 +82,11 @@ struct Trial {
   // The number of steps of each worker per pass, if they differ.
   std::function<uint32_t(WorkerId)> steps_of;
 
-  sim::NetworkModel network;
+  sim::NetworkModel network;                // the properties of the simulated links
   Duration start_spread = milliseconds(1);  // workers start within this time
+  // The faults to inject, such as a broken link or a frozen node.
   std::vector<sim::Fault> faults;
-  Instant deadline{seconds(1000).ns};
+  Instant deadline{seconds(1000).ns};  // the simulation stops at this time, finished or not
   // Called after each event (a message, a timer or a worker's call) that a node handles. May change
   // the messages that it sends, from sends[first] on.
   std::function<void(std::vector<Outbox::Send>&, size_t first)> meddle;
@@ -105,7 +107,8 @@ struct Result {
   // By worker: a histogram of how many times averaging changed its replica during one of its steps.
   std::vector<DelayHistogram> delays;
   // How often the scheme gave each reason for ending an exchange between workers, such as "all that
-  // had work left were ready", summed over all nodes.
+  // had work left were ready", summed over all nodes. A worker is *ready* when it has finished a
+  // step and waits for an exchange.
   std::map<std::string, uint64_t> reasons;
   uint64_t bytes_sent = 0, messages = 0;
   // In bytes. `most_in_flight` is the peak on any one connection, and is meaningful only without

@@ -49,8 +49,8 @@ inline std::vector<float> column_of(const Pulled& rows) {
   return values;
 }
 
-// Returns `count` pseudo-random keys, which are hashes (mix) of the numbers from `first` on. They
-// are spread over all partitions, the groups of rows that nodes own.
+// Returns `count` pseudo-random keys, which are hashes (mix) of the numbers from `first` on. The 7
+// is an arbitrary seed. The keys are spread over all partitions, the groups of rows that nodes own.
 inline std::vector<int64_t> scattered_keys(uint64_t first, uint64_t count) {
   std::vector<int64_t> keys;
   for (uint64_t i = first; i < first + count; ++i) keys.push_back(static_cast<int64_t>(mix(i, 7)));

@@ -46,8 +46,8 @@ struct Training {
 // not up to date until it has caught up and received the model from another node.
 struct Observations {
   bool has_model = false;  // its model has been up to date at some point
-  // Hashes of the whole state and of the results of evaluations, by the position in the program,
-  // such as "step 3".
+  // Hashes of the program's training state, such as its weights and learning rate, and of the
+  // results of evaluations. The key is the position in the program, such as "step 3".
   std::map<std::string, uint64_t> hashes;
   std::string wrong;  // describes a broken guarantee that the process has noticed itself
   // The number of micro-batches that it has computed, and how many of these were not counted in
@@ -56,7 +56,7 @@ struct Observations {
   uint32_t replayed_steps = 0;  // iterations of its loop of steps without an up-to-date model
   // The number of the step and the index of each micro-batch that it has computed in local steps.
   std::vector<std::pair<uint64_t, uint32_t>> trained_locally;
-  double last_error = 0;  // of the model, in the last evaluation
+  double last_error = 0;  // in the last evaluation: the sum of |weight - 1| over all weights
   // The training examples of all epochs, according to Hemiola's statistics for each epoch.
   uint64_t examples_in_records = 0;
   // The first weight after the loop of epochs, whether or not the model was up to date.

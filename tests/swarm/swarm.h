@@ -67,7 +67,7 @@ class Yard {
   };
   Entry& entry(const Trial& trial);
 
-  std::map<std::string, Entry> entries_;
+  std::map<std::string, Entry> entries_;  // by a text made of the trial's settings
 };
 
 }  // namespace hemiola::swarm

@@ -6,8 +6,8 @@
 //
 // Both programs report two kinds of error to the Watch, which checks the job's invariants:
 //
-// - Their count of examples, which Hemiola must restore in a restarted process, is wrong at the
-//   start of an epoch.
+// - Their count of the examples trained on so far, which Hemiola must restore in a restarted
+//   process, is wrong at the start of an epoch.
 // - The sum of the indices of an epoch's blocks, which Hemiola adds up over all workers, shows that
 //   some block was not counted exactly once.
 #pragma once
@@ -33,8 +33,9 @@ struct Process {
 
 // Adds 1 to rows of a table instead of learning, and records each addition in `ledger`
 // (swarm_count.h). If the trial has a table that promises to apply every push exactly once, it also
-// checks that promise, until `hooks` says that rows were lost or that this process is no longer
-// part of the job. `run` is the worker's handle on Hemiola's API.
+// checks that promise, until a failure has destroyed rows or this process is no longer part of the
+// job. `hooks` are the test's callbacks, one of which tells it so. `run` is the worker's handle on
+// Hemiola's API.
 void count_by_copying(Run& run, const Process& process, Ledger& ledger, const CountHooks& hooks);
 
 // Trains a linear regression on sparse features. The weights are a replica (the worker's own copy)

@@ -39,7 +39,7 @@ struct Trial {
   bool sparse = false;  // at the copying level: the tables are sparse, with 64-bit ids as keys
   uint32_t nodes = 3;
   // Even with three nodes, heartbeats are sent as in a large job, where they normally go only to
-  // and from the leader (cluster/heartbeat_plan.h).
+  // and from the leader, the node that coordinates the job (cluster/heartbeat_plan.h).
   bool counts_as_large = false;
   // Further nodes that join later. Each is started by an entry of the kind `restart` in `faults`.
   uint32_t newcomers = 0;
@@ -49,8 +49,8 @@ struct Trial {
   // the model and the record of finished work.
   std::vector<sim::Fault> faults;
   std::optional<sim::Partition> partition;  // a network partition, in addition to `faults`
-  // Number of further faults (kills, freezes, lost links) that happen while the membership changes,
-  // when the protocols are most vulnerable.
+  // Number of further faults (killed or suspended nodes, lost links) that happen while the
+  // membership changes, when the protocols are most vulnerable.
   uint32_t ambushes = 0;
   // In a counting trial: how many nodes are killed while rows are being copied between nodes in the
   // background (see large()).
@@ -86,7 +86,7 @@ struct Trial {
   // Whether its tables count as large, so that their rows are copied between nodes in the
   // background while training continues.
   bool large() const { return seed % 2 == 1; }
-  // A job of many nodes has this many times the data, so that it lasts as long as a small one.
+  // The factor on the amount of data, which makes a job of many nodes last as long as a small one.
   uint32_t scale() const { return nodes > 16 ? nodes / 4 : 1; }
   bool counts() const { return model == "counts"; }
   bool has_exact_table() const { return copying && counts() && placement == "static"; }

@@ -34,7 +34,7 @@ struct Life {
   // keeps the model in its own memory, the workers run before the model arrives, so `started` does
   // not imply having a model.
   bool awaits_model = false;
-  bool over = false;              // the job has ended for it
+  bool over = false;              // its part in the job has ended, with or without an error
   bool fenced = false;            // the others have expelled it while it was alive
   std::optional<Instant> died{};  // when it was killed
   bool asked_to_leave = false;    // the test has asked it to leave the job gracefully
@@ -66,7 +66,7 @@ class Watch {
   // The job shut down gracefully before its end, because only nodes remained that had been asked to
   // leave.
   bool early() const { return early_; }
-  // The job ended with an error that is justified, because no node that had trained was left.
+  // The job ended with an error that is justified, because no node that had trained remained.
   bool given_up() const { return given_up_; }
   // Declares that the test makes this node's workers throw an exception.
   void expect_throws_of(NodeId node) { throwing_ = node; }
@@ -83,7 +83,7 @@ class Watch {
   uint64_t views() const { return views_.size(); }  // the number of distinct memberships
   std::function<void(Life&)> on_over;               // called when the job ends for a process
   std::function<void()> on_membership;              // called before a new membership is checked
-  // Called whenever heard() gets a Notice from a process that has a membership, unless the notice
+  // Called whenever heard() gets a Notice from a process that knows a membership, unless the notice
   // announces the end of the job. These notices mark the stages of a membership change.
   std::function<void()> on_motion;
 
@@ -98,6 +98,7 @@ class Watch {
 
   // Called by training code that loops over Run::blocks() and works on its own copies of the
   // parameters. A membership change never aborts its blocks, so they count as done once they begin.
+  // `epoch` serves as the number of the pass.
   void block_begun(const Life& life, uint32_t epoch, uint32_t block);
   // Receives the events of all processes, and checks those that end an epoch or the job.
   void on_event(const RunEvent& event);

@@ -43,7 +43,7 @@ class NumberedClient {
   Client* operator->() { return &client_; }
   const Client* operator->() const { return &client_; }
 
-  // Rows may be changed in place only if the table has no optimizer.
+  // Rows may be changed in place only if the table has no optimizer, which is what adds() tests.
   bool writes_in_place(TableId table) { return spec(table).optimizer.adds(); }
 
   // Copies the rows to `out`.
@@ -64,6 +64,7 @@ class NumberedClient {
   void intend(TableId table, Numbers numbers, Clock first, Clock last) {
     client_.intend(table, keys(table, numbers), first, last);
   }
+  // The same for the current step only.
   void prefetch(TableId table, Numbers numbers) { client_.prefetch(table, keys(table, numbers)); }
   // Whether the row can be used on this node without waiting.
   bool here(TableId table, Key number) {

@@ -6,9 +6,9 @@
 // hold a row.
 //
 // The invariants come from the stress tests of Renz-Wieland et al., "Good Intentions". (a) Values
-// are right while rows move between nodes. (b) Values that only grow are never seen to shrink. (c)
-// Subtracting everything that was added restores the initial values. (d) Many workers on one row
-// reach the exact total.
+// agree with the updates made, even while rows move between nodes. (b) Values that only grow are
+// never seen to shrink. (c) Subtracting everything that was added restores the initial values. (d)
+// Many workers on one row reach the exact total.
 //
 // A row has a cell (one float) that nobody changes, a shared cell, and a cell for each worker. In
 // each update a worker adds 1 to its own cell and to the shared one. Floats hold all these numbers
@@ -53,7 +53,7 @@ struct Storm {
   // At the end, workers sleep for this long several times, so that all messages arrive.
   Duration calm = milliseconds(40);
   bool sleeps = false;          // workers sleep instead of computing
-  TableOptions table;           // make_setup() fills in its shape
+  TableOptions table;           // the tested table's settings; make_setup() fills in its shape
   oracle::Variation variation;  // further choices, such as a tiny cache
 
   uint32_t workers() const { return nodes * workers_per_node; }

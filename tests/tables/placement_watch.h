@@ -21,9 +21,9 @@ class Watch {
   // Watches the rows that the test numbers 0 to `rows` - 1. numbered_rows.h gives their keys.
   Watch(TableId table, const TableSpec& spec, uint32_t rows);
 
-  // Throws Violation if two nodes hold a row exclusively. A node can gain a row only while it
-  // handles an event, so only the node `active`, which has just handled one, is inspected. Each
-  // call checks up to kRowsPerEvent rows.
+  // Throws Violation, which reports a failed check, if two nodes hold a row exclusively. A node can
+  // gain a row only while it handles an event, so only the node `active`, which has just handled
+  // one, is inspected. Each call checks up to kRowsPerEvent rows.
   void after_event(const Nodes& nodes, NodeId active);
 
   // Checks that exactly one node holds each row exclusively. Call it when no message is in flight.
@@ -46,7 +46,7 @@ class Watch {
   std::vector<Key> keys_;                       // by row
   std::vector<std::optional<NodeId>> holders_;  // by row: the last exclusive holder
   std::vector<uint32_t> next_row_;              // by node: the row at which its checks continue
-  uint64_t events_ = 0;
+  uint64_t events_ = 0;                         // the number of calls of after_event()
   uint64_t moves_ = 0;
   uint64_t copies_ = 0;
 };

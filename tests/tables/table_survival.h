@@ -8,7 +8,7 @@
 // either by a *push*, which sends an update, or directly through a pointer to the row. So each cell
 // shows how many updates of that worker the row contains. All updates of a node that has not failed
 // must be there exactly once. A failed node may lose those that were not *secured*, that is,
-// confirmed by Client::secure() to be in the backups.
+// confirmed by Client::secure() to be in the backups. A Client is a worker's interface to tables.
 #pragma once
 
 #include <cstdint>
@@ -46,7 +46,7 @@ struct Scenario {
   oracle::Variation variation = {.copies = 2};
 
   uint32_t cells() const { return (nodes + newcomers) * workers_per_node; }
-  TableSetup make_setup() const;
+  TableSetup make_setup() const;  // the table's configuration, which all nodes get
 };
 
 // One process of the job. Its `name` stays the same through all generations, whereas its rank (its
@@ -54,7 +54,7 @@ struct Scenario {
 struct ClusterNode {
   uint32_t name = 0;    // no other process has it; it determines the workers' cells
   uint32_t number = 0;  // its NodeId; a node that rejoins has its old number and a new name
-  std::unique_ptr<TableSet> tables;  // null before its first generation
+  std::unique_ptr<TableSet> tables;  // its part of the table; null before its first generation
 };
 
 // How much was added to a cell of a row, and how much of it may be missing.
@@ -83,11 +83,12 @@ class SimulatedCluster {
     bool once_started = false;  // delay the failure until the workers have started
   };
   // Runs one generation of the members and the leaving nodes, with these failures. It ends at `end`
-  // even if the workers have not finished, and then the failed nodes are removed. Throws Violation.
+  // even if the workers have not finished, and then the failed nodes are removed. `world` has the
+  // simulator's options. Throws Violation.
   Ending run_generation(sim::WorldOptions world, const std::vector<Kill>& kills, Instant end);
-  // Runs a generation to its end, and a further one if the tables request it (RebalanceReady),
-  // because partitions change owners only when a generation begins. Afterwards every partition is
-  // at its home and has all its copies. Throws Violation.
+  // Runs a generation to its end, and a further one if a node reports that partitions have been
+  // copied to their homes (RebalanceReady), because they change owners only when a generation
+  // begins. Afterwards every partition is at its home and has all its copies. Throws Violation.
   void run_until_balanced(const sim::WorldOptions& world);
   // Runs one more generation without work. Then every row must have one owner and the right values,
   // and its backup must be equal to it.
@@ -98,9 +99,9 @@ class SimulatedCluster {
   void rejoin(uint32_t number);
   void leave(uint32_t name);  // gracefully: it takes part until it has handed over its rows
 
-  // True if this node must not fail, because rows would be lost. Nodes form a ring in which each
-  // backs up its neighbour, so this is the case if one of the node's neighbours has gone since all
-  // rows last had two copies.
+  // True if this node must not fail, because rows would be lost. Nodes form a ring in which the
+  // rows of each are backed up on the next. So this is the case if the node before or after it has
+  // gone since all rows last had two copies.
   bool is_needed(uint32_t name) const;
   // Whether Scenario::newcomers allows another process to join.
   bool has_newcomer() const { return next_name_ < scenario_.nodes + scenario_.newcomers; }
@@ -114,13 +115,13 @@ class SimulatedCluster {
   uint32_t generations() const { return generation_; }
   uint64_t lost() const { return lost_; }    // rows recovered with possibly missing updates so far
   uint64_t reads() const { return reads_; }  // reads of rows that were checked
-  // How much the protocol stores besides rows: the peak on any node, and what remained on all nodes
-  // together at the end of the last generation.
+  // How much the table's state machines store besides rows, such as updates kept for resending: the
+  // peak on any node, and what remained on all nodes together at the end of the last generation.
   const TableStateMachine::Bookkeeping& most() const { return most_; }
   const TableStateMachine::Bookkeeping& left() const { return left_; }
 
   // These describe the last generation.
-  bool started() const { return progress_.started; }
+  bool started() const { return progress_.started; }  // whether workers have run
   // Workers ran, and it ended before all partitions were at their homes with all their copies.
   bool cut_short() const { return progress_.started && !(replicated_ && progress_.balanced); }
   // How many partitions with rows the member of this rank owned when the workers started. Counting
@@ -137,7 +138,7 @@ class SimulatedCluster {
   struct Progress {
     bool started = false;          // workers have run
     bool balanced = false;         // they have started with all partitions at their homes
-    bool rebalance_asked = false;  // the tables have requested a new generation (RebalanceReady)
+    bool rebalance_asked = false;  // a node has requested a new generation (RebalanceReady)
     uint32_t need_leavers = 0;     // how many nodes still need rows from the leaving ones
   };
 
@@ -157,7 +158,8 @@ class SimulatedCluster {
   bool is_replicated() const;
   // Whether nothing is left to copy or hand over in this generation.
   bool is_at_rest() const;
-  void note_bookkeeping(const sim::World& world);
+  void note_bookkeeping(const sim::World& world);  // updates most_ and left_
+  // Checks the `values` of a row that the worker with this cell has read.
   void check_read(uint32_t cell, Key row, const float* values);
   void check_owned_rows();
   void check_backups(const std::vector<std::vector<float>>& rows) const;

@@ -32,7 +32,7 @@ struct Plan {
   uint32_t pushes = 6;  // the most updates that a worker makes to a table in one clock
   uint32_t reads = 3;   // how often a worker reads a table in one clock
   uint32_t rows_per_read = 4;
-  Duration work = microseconds(200);  // the longest random pause between two accesses
+  Duration work = microseconds(200);  // the longest random pause between two reads or updates
   double stall_chance = 0;            // probability that a pause is longer by `stall`
   Duration stall = milliseconds(40);
   bool sleeps = false;  // workers sleep in the pauses instead of computing
@@ -40,7 +40,7 @@ struct Plan {
   double intents = 0;
   // The options of each table, such as its scheme. make_setup() fills in the shapes.
   std::vector<TableOptions> tables;
-  Variation variation;  // further choices, such as a tiny cache or hashed keys
+  Variation variation;  // further choices, such as a tiny cache or scattered 64-bit row keys
 
   // A phase has ticks + 1 clocks of work, because its last step ends with the barrier instead of a
   // tick. Cells are numbered through all phases.

@@ -1,7 +1,7 @@
 // A file lock that lets one process build a data cache (the parsed form of a data set,
-// data_cache.h) while the others on the machine wait for it. They stop waiting if the holder makes
-// no progress. On a file system without locks, every process builds its own cache and the last one
-// to finish is kept.
+// data_cache.h) while the others on the machine wait for it. They stop waiting if the holder uses
+// no CPU time for some seconds. On a file system without locks, every process builds its own cache
+// and the last one to finish is kept.
 #pragma once
 
 #include <functional>

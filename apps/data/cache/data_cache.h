@@ -7,8 +7,8 @@
 //   const uint64_t digest = read_cached(options, cache_source_of_files({path}), run, split,
 //                                       [&](RatingsSplit& into, const Runner& r) { parse(...); });
 //
-// `run` is a Runner, which runs parts of the work on the caller's threads (files/lines.h), and the
-// returned *digest* is a hash of the parsed data.
+// RatingsSplit is one type of data set. `run` is a Runner, which runs parts of the work on the
+// caller's threads (files/lines.h), and the returned *digest* is a hash of the parsed data.
 //
 // A cache is rebuilt if the source files or the settings change, or if it is damaged. It is built
 // in a temporary folder and published by a rename, so no run sees an incomplete cache.
@@ -30,8 +30,8 @@ namespace hemiola {
 // A visitor for the fields of a data set. A data set is a struct that lists them in its method
 // fields(), which takes a DataFields& f, as in `f("user", user), f("names", names)`. Checksums are
 // normally verified when a cache is mapped, but not those of a large array that is listed with
-// f.in_parts("user", user). Its readers must instead call BigArray::check() on each range before
-// they read it.
+// f.in_parts("user", user). Its readers must instead call BigArray::check(), which verifies the
+// checksums, on each range before they read it.
 class DataFields {
  public:
   virtual ~DataFields() = default;
@@ -40,7 +40,7 @@ class DataFields {
   void operator()(const char* name, T& field) {
     const size_t outer = path_.size();
     path_ += name;
-    if constexpr (requires { field.bytes(); }) {
+    if constexpr (requires { field.bytes(); }) {  // a BigArray
       array(path_, field.bytes());
     } else if constexpr (std::is_same_v<T, std::string>) {
       text(path_, field);
@@ -119,13 +119,13 @@ CacheSource cache_source_of_set(const std::string& name, uint64_t digest, uint64
 uint64_t digest_of(const VisitFields& fields, const Runner& run);
 
 // A cache is a folder with one file for each array, a manifest (a JSON file that describes the
-// fields), and a file with a checksum for each page of the arrays.
+// fields), and a file with a checksum for each page (4096 bytes) of the arrays.
 inline constexpr const char* kCacheManifest = "manifest.json";
 inline constexpr const char* kCachePageSums = "page-sums";
 
 // Maps the cache in `folder` into the data set and returns its digest. Large arrays that were
 // declared with in_parts() are verified only when they are read, unless `verify_all` is set. Throws
-// Error if the cache is missing, damaged, or was not created on this file system.
+// Error if the cache is missing, damaged, or was copied from elsewhere.
 uint64_t map_cache(const std::string& folder, const Runner& run, const VisitFields& visit,
                    bool verify_all = false);
 
@@ -143,8 +143,8 @@ uint64_t read_cached(const CacheOptions& options, const CacheSource& from, const
                      const std::function<void()>& clear);
 
 // Fills the empty `set` by mapping its cache, or else by calling read(set, run) and saving a cache.
-// If the disk is full, the data stay in memory. Returns the digest of the data, or 0 for a derived
-// set.
+// The Runner that `read` gets (`counted`) may also report progress. If the disk is full, the data
+// stay in memory. Returns the digest of the data, or 0 for a derived set.
 template <class Set, class Read>
 uint64_t read_cached(const CacheOptions& options, const CacheSource& from, const Runner& run,
                      Set& set, const Read& read) {

@@ -5,16 +5,17 @@
 // cache before it trains, verifies the checksum of every memory page of the arrays, and then
 // renames the folder of the download, so that an incomplete cache is never used. It then offers the
 // cache as well, and later runs reuse it as long as the peers' data have the same digest (hash).
-// Data sets that are derived from the training data are not transferred, because every node can
-// compute them.
+// Data sets that are derived from the training data, such as a transposed copy, are not
+// transferred, because every node can compute them.
 //
 // In this example, load() stands for the caller's function that loads the data with the given
 // CacheOptions. Data smaller than `from_bytes` are not cached, and `peers` is the object through
-// which the cache is shared. `exchange` is the FileExchange, which transfers files between nodes,
-// and `data` has the settings that name the data files.
+// which the cache is shared; load() passes it to read_cached() in data_cache.h. `exchange` is the
+// FileExchange, which transfers files between nodes, and `data` has the settings that name the data
+// files.
 //
 //   RemoteCache remote(exchange, data, [&] { load({.from_bytes = 0, .peers = &remote}); });
-//   load({.peers = &remote});  // calls remote.fetch() and remote.offer(), through read_cached()
+//   load({.peers = &remote});  // calls remote.fetch() and remote.offer()
 //   remote.finish_loading();
 //
 // Thread safety: one thread loads the data while the thread of the FileExchange serves peers.

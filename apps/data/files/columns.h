@@ -47,7 +47,8 @@ struct Columns {
   std::vector<std::string> names;
   bool by_name = false;  // all required columns were identified by their names
 
-  // The value of data.columns that selects the column of this role.
+  // What the user would write in data.columns to select the column of this role: its name, or its
+  // number from 1 if the file has no header.
   // REQUIRES: the file has such a column.
   std::string called(size_t role) const;
   // Shows the form of a valid line in error messages, such as "user_id,isbn,stars".

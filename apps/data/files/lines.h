@@ -132,7 +132,7 @@ class Chunks {
   size_t chunk_bytes_;
   Cut cut_;
   std::optional<RecordForm> records_;  // without quotes a record is a line
-  std::unique_ptr<Source> source_;
+  std::unique_ptr<Source> source_;     // the file's bytes, decompressed if necessary
   // Bytes that were read ahead for later chunks, from offset at_ on.
   std::string rest_;
   size_t at_ = 0;
@@ -169,6 +169,7 @@ uint64_t parse_lines(Chunks& file, const Runner& run, Parse&& parse, Append&& ap
         const std::string_view text = now.chunks[task - 1].text();
         parse(text, lines == 0 && task == 1, parts[task - 1]);
         if (skipped && skipped->gaps) {
+          // `comments` says whether the file's format has comments.
           parts[task - 1].gaps = gaps_in(text, file.records(), skipped->gaps->comments);
         }
       }

@@ -38,6 +38,7 @@ inline unsigned leading_digits(uint64_t v) {
 // The value of the first `n` characters that are packed into `v`, which must all be digits.
 // REQUIRES: 1 <= n <= 8.
 inline uint32_t value_of(uint64_t v, unsigned n) {
+  // Combines the digits into pairs, and then weights the four pairs by 10^6, 10^4, 100 and 1.
   v = (v & 0x0F0F0F0F0F0F0F0F) << (64 - 8 * n);
   v = v * 10 + (v >> 8);
   const uint64_t low = (v & 0x000000FF000000FF) * 0x000F424000000064;
@@ -78,6 +79,7 @@ const char* parse_float_slowly(const char* at, const char* end, float& out);
 inline const char* parse_float(const char* at, const char* end, float& out) {
   constexpr uint64_t kPower[] = {1, 10, 100, 1000, 10'000, 100'000, 1'000'000, 10'000'000};
   constexpr uint64_t kEight = 100'000'000;
+  // The code below reads fewer than 28 bytes, and does not check for the end of the text.
   if (end - at < 28) return parse_float_slowly(at, end, out);
   const char* p = at;
   const bool minus = *p == '-';

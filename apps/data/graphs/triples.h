@@ -33,8 +33,8 @@ struct Triples {
   }
 };
 
-// The training, validation and test sets. Entities and relations are numbered by how often they
-// occur in `train` (order.h). The two dictionaries map their names to these ids.
+// The training, validation and test sets. Entities and relations are numbered in order of
+// decreasing frequency in `train`. The two dictionaries map their names to these ids.
 struct TripleData {
   Triples train, valid, test;
   Dictionary entities, relations;
@@ -60,7 +60,8 @@ struct TripleOptions {
   bool skip_bad = false;
 };
 
-// The roles (head, relation and tail) to which the setting data.columns can assign a column.
+// The roles (head, relation and tail) to which the user can assign columns, with settings such as
+// data.columns.head.
 std::span<const ColumnRole> triple_roles();
 
 // Reads the three files into `into`, which must be empty. A set whose path is empty stays empty.

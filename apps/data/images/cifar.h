@@ -1,4 +1,4 @@
-// CIFAR-10's binary batches: each image is a byte with its label, then 32 x 32 bytes of red, of
+// Reads CIFAR-10's binary files. Each image is a byte with its label, then 32 x 32 bytes of red, of
 // green and of blue.
 //
 // Source: Krizhevsky: the CIFAR-10 dataset, "Binary version".

@@ -17,14 +17,14 @@ struct Images {
   uint32_t width = 0;
   uint32_t channels = 0;
   uint32_t classes = 0;  // labels are 0 .. classes - 1
-  // Stored by image, then row, then column, then channel.
+  // Stored by image, then row, then column, then channel. BigArray is similar to std::vector.
   BigArray<uint8_t> pixels;
   BigArray<uint8_t> labels;
 
   size_t size() const { return labels.size(); }
   size_t image_bytes() const { return size_t{height} * width * channels; }
 
-  template <class Fields>  // lists the fields that the disk cache stores (data_cache.h)
+  template <class Fields>  // lists the fields for the cache of parsed data (data_cache.h)
   void fields(Fields& f) {
     f("height", height), f("width", width), f("channels", channels), f("classes", classes);
     f("pixels", pixels), f("labels", labels);

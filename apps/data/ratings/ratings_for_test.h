@@ -16,6 +16,8 @@ namespace hemiola::test {
 // users becomes the largest id plus 1, and the names are dropped. Otherwise the users stay as they
 // are. The same holds for items.
 inline RatingsSplit as_written(RatingsSplit split) {
+  // Returns the new number of users or items. plain_id() parses a plain integer, and returns
+  // Dictionary::kNone for any other name.
   const auto translate = [](Dictionary& names, BigArray<uint32_t>& train,
                             BigArray<uint32_t>& test) {
     uint32_t rows = 0;

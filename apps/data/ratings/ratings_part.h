@@ -16,7 +16,7 @@ namespace hemiola {
 struct RatingsForm {
   // How the lines are delimited, and which columns are read.
   Columns columns;
-  const RatingsOptions& options;
+  const RatingsOptions& options;  // the user's settings, such as whether to skip bad lines
   // The file is a test file, so its ratings go to the test set. If the options name a column with
   // each line's cross-validation fold, the fold decides instead.
   bool test = false;

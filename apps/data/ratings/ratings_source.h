@@ -21,7 +21,8 @@ struct RatingsSource {
 };
 
 // Binds the fields of `o` to the names of their settings in `s`. It declares only the settings that
-// apply to the chosen kind of data (the setting data.kind).
+// apply to the chosen kind of data (the setting data.kind). Here and below, `data` holds the
+// general settings of the section [data], such as that kind and the paths of the files.
 void declare(Settings& s, RatingsSource& o, const DataOptions& data);
 
 // Throws Error for settings that do not fit together.
@@ -43,7 +44,8 @@ struct SourcedRatings {
 // Loads the ratings, and numbers the users and the items. `before` holds the row names of an
 // earlier model, in the format of row_names(). Users and items that occur only there get the
 // highest numbers. `cache_options` configures the disk cache of parsed data. `run` executes parts
-// of the loading, possibly on several threads. Throws Error, naming the file and the line.
+// of the loading, possibly on several threads. `seed` is used only to generate ratings. Throws
+// Error, naming the file and the line.
 SourcedRatings load_ratings(const RatingsSource& from, const DataOptions& data, uint64_t seed,
                             const CacheOptions& cache_options, const Dictionary& before,
                             const Runner& run);

@@ -13,7 +13,8 @@ namespace hemiola {
 // Describes a file's labels and, for a table such as a CSV file, its columns. It is saved with the
 // model as text, so that other files can later be read in the same way.
 struct ExamplesForm {
-  // Each column's name and its kind of values, separated by a tab character: "age\tnumber".
+  // Each column's name and type (such as number, date or text), separated by a tab character:
+  // "age\tnumber".
   std::vector<std::string> columns;
   std::string label;               // the name of the label's column
   std::string negative, positive;  // the two classes; empty if labels are numeric

@@ -18,6 +18,7 @@
 namespace hemiola {
 
 // A matrix in compressed sparse row (CSR) form, with one row and one label per example.
+// BigArray is similar to std::vector.
 struct SparseExamples {
   BigArray<uint64_t> offset{0};  // row r has entries offset[r] .. offset[r + 1] - 1
   BigArray<uint32_t> index;      // from 0, ascending within a row

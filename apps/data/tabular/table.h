@@ -13,7 +13,8 @@
 namespace hemiola {
 
 struct TableFileOptions {
-  ColumnNames columns;  // the setting data.columns, which may name the label's column
+  // The setting data.columns, which maps a role, such as the label, to the column that has it.
+  ColumnNames columns;
   // Lines that cannot be read are counted instead of being an error.
   bool skip_bad = false;
   TableUse use = TableUse::linear;  // the kind of model for which the columns are encoded

@@ -27,7 +27,8 @@ struct TableForm {
 // the chunk's lines and holds any parse error. A "word" is a categorical value or a word of a text
 // column, and each word has a feature of its own.
 struct TablePart : PartLines {
-  // The feature numbers of all rows, unsorted within a row. An entry kNone stands for no feature.
+  // The feature numbers of all rows, unsorted within a row. When the chunk of a test file is
+  // appended to the examples, its new words become Dictionary::kNone and are skipped.
   std::vector<uint32_t> index;
   std::vector<float> value;  // of these features
   std::vector<size_t> end;   // by row: where its features end
@@ -38,8 +39,9 @@ struct TablePart : PartLines {
   // yet in TableForm::names.
   std::vector<size_t> new_at;
   std::vector<uint64_t> class_lines;  // the line, from 1, where each class first occurs
-  // By row: a hash of its text, which decides whether the example is held out for testing, unless
-  // most lines occur more than once (TablePlan::lines_repeat). Empty if no examples are held out.
+  // By row: a hash of its text, which decides whether the example is held out for testing. If most
+  // lines occur more than once (TablePlan::lines_repeat), the row's number decides instead. Empty
+  // if no examples are held out.
   std::vector<uint64_t> content;
 
   void clear() {

@@ -66,7 +66,7 @@ struct TableColumn {
 };
 
 struct TablePlan {
-  // The file's separator and quoting, the line of its header, and its number of columns.
+  // The file's separator and quoting, the line number of its header, and its number of columns.
   Columns file;
   std::vector<TableColumn> columns;
   size_t label = 0;  // the index of the label in `columns`
@@ -84,17 +84,17 @@ struct TablePlan {
   std::string text() const;
 };
 
-// With the setting data.columns, the user says which column has which role. This returns the roles
-// that a table's columns can have, and the only one is "label". The setting also accepts the key
-// kIgnored, with a list of columns to leave out.
+// With the setting data.columns, the user says which column has which role. This function returns
+// the possible roles; for a table there is only "label". The setting also accepts the key kIgnored,
+// with a list of columns to leave out.
 std::span<const ColumnRole> table_roles();
 constexpr const char* kIgnored = "ignore";
 
 // This many bytes at the beginning of a file are examined.
 constexpr size_t kTableHead = 8 << 20;
 
-// `head` holds the first lines of the file, and `asked` is the setting data.columns. Throws Error
-// if no column can be the label.
+// `head` holds the first lines of the file `path`, and `asked` is the setting data.columns. Throws
+// Error if no column can be the label.
 TablePlan plan_table(std::string_view head, const ColumnNames& asked, const std::string& path,
                      TableUse use = TableUse::linear);
 TablePlan plan_table(const std::string& path, const ColumnNames& asked, TableUse use);

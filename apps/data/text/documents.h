@@ -16,7 +16,7 @@
 
 namespace hemiola {
 
-// A token is one occurrence of a word.
+// A token is one occurrence of a word. BigArray is similar to std::vector.
 struct Documents {
   static constexpr uint32_t kLongest = 1 << 22;  // the most tokens that a document may have
 
@@ -66,8 +66,8 @@ struct DocumentSet {
 };
 
 // Fills `set`, which must be empty, from the files that the settings data.train and data.test name.
-// `run` is the parallel for loop that is used for parsing. Without a test file, a part of the
-// training documents is held out. Throws Error with file and line.
+// `run` is the parallel for loop that is used for parsing. Without a test file, about the fraction
+// `data.hold_out` of the training documents is held out. Throws Error with file and line.
 void read_documents(const DataOptions& data, const DocumentOptions& options, const Runner& run,
                     DocumentSet& set);
 

@@ -3,8 +3,8 @@
 //
 // There is one table (a matrix of parameters) for each layer: "conv1", "conv2", ..., "full1", ...,
 // "output". shape.h describes their rows. In each row the parameters are followed by the
-// optimiser's state for them, whose size dense_state() gives. `Dense` in a name refers to this
-// family of models.
+// optimiser's state for them, whose size dense_state() in kernels.h gives. `Dense` in a name refers
+// to this family of models.
 #pragma once
 
 #include <map>
@@ -27,10 +27,12 @@ struct DenseOptions {
   float momentum = 0;  // for sgd
   bool nesterov = false;
   float rate = 0;  // the learning rate; 0: usual_rate()
+  // The warm-up and the decay of the learning rate.
   RateSchedule schedule;
   float l2 = 0;       // weight decay, also for biases
   float clip = 0;     // the largest norm of a step's gradient; 0: no clipping
   float dropout = 0;  // share of the outputs of hidden layers that a step leaves out
+  // The number of examples in one step of one worker, before it is adapted to `parallelism`.
   uint32_t batch = 64;
   DenseAugmentation change;  // the augmentation of training images
   // The examples are divided into *blocks*, the parts that are assigned to one worker at a time.
@@ -78,13 +80,15 @@ class DenseTask : public Task {
   DenseTask(DenseInput input, const DenseOptions& options);
 
   std::vector<TableSpec> tables() const override;
-  // The numbers that are saved with the model: height, width, channels, classes and convolutions.
-  // For images there are also mean_C and deviation_C, which normalise the bytes of channel C.
+  // The numbers that are saved with the model: height, width, channels, classes and convolutions
+  // (the number of convolutional layers). For images there are also mean_C and deviation_C, which
+  // normalise the bytes of channel C.
   std::map<std::string, double> facts() const override;
   // Writes DenseInput::known, the text that is saved with the model.
   void known(const std::function<void(std::string_view)>& write) const override {
     if (!input_.known.empty()) write(input_.known);
   }
+  // What the rows of each table stand for. Only the first table has an entry, DenseInput::rows.
   std::vector<std::vector<RowKind>> row_kinds() const override { return {input_.rows}; }
   // Divides the examples into blocks, for DenseOptions::workers workers. The argument is ignored.
   BlockPlan plan(uint32_t workers) const override;

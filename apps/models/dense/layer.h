@@ -45,7 +45,7 @@ class DensePlanes {
   uint32_t around_ = 0;
   size_t batch_ = 0;
   size_t image_ = 0;
-  Arena<float> values_;
+  Arena<float> values_;  // an aligned array that starts as zeros
 };
 
 // The computation of one layer. In all methods, `n` is the number of examples in the batch.
@@ -65,7 +65,8 @@ class DenseLayerOp {
   virtual void backward(const RowPlaces& weights, const DensePlanes& in, const DensePlanes& out,
                         float* d_out, float* d_in, size_t n, float scale) = 0;
 
-  // The gradient of the weights, in rows like theirs, with one float for each output of the layer.
+  // The gradient of the weights, in rows like theirs, with one float for each output unit or
+  // filter of the layer.
   virtual float* gradient() = 0;
 
   // Like backward(), but adds the gradient times `scale` directly to the weights, so a negative
@@ -81,7 +82,8 @@ class DenseLayerOp {
 std::unique_ptr<DenseLayerOp> make_dense_layer_op(const DenseLayer& layer,
                                                   const DenseKernels& kernels, size_t batch);
 
-// How many pixels of zeros a layer needs around its input.
+// How many pixels of zeros a layer needs around its input. For a convolution, that is as far as a
+// filter reaches beyond its centre.
 inline uint32_t around_of(const DenseLayer& layer) {
   return layer.kind == DenseLayer::Kind::conv ? DenseLayer::kAround : 0;
 }

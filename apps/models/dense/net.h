@@ -33,7 +33,8 @@ class DenseNet {
   // Computes the scores of n examples. weights[l] has the addresses of the rows of layer l's weight
   // matrix. backward() applies the same dropout.
   void forward(std::span<const RowPlaces> weights, size_t n, const DenseDropout& dropout = {});
-  // After forward(): the score of each class for example i.
+  // After forward(): the score of each class for example i. In the last layer's output, the
+  // "image" of an example consists of these scores, and image() is its size in floats.
   std::span<const float> scores(size_t i) const {
     return {planes_.back().begin(i), planes_.back().image()};
   }

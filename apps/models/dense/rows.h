@@ -17,6 +17,7 @@ namespace hemiola {
 // Thread safety: belongs to one worker.
 class DenseRows {
  public:
+  // `layers` has the kind and the sizes of each layer.
   DenseRows(const std::vector<DenseLayer>& layers, Parameters& params);
 
   // Announces that the next `steps` training steps need all rows, so that they can be fetched

@@ -26,7 +26,8 @@ struct DenseTable : NamedExamples {
   }
 };
 
-// Reads the data into `into`, which must be empty. `run` runs parts of the work, possibly on
+// Reads the data into `into`, which must be empty. `data` names the files and their format, and
+// `libsvm` has the options for parsing LIBSVM files. `run` runs parts of the work, possibly on
 // several threads. Throws Error for malformed data, naming the file and the line, and if there are
 // more features than a net can have inputs.
 void read_dense_table(const DataOptions& data, const LibsvmOptions& libsvm, const Runner& run,
@@ -41,8 +42,8 @@ void read_sparse_to_score(const std::string& path, LibsvmOptions libsvm, const R
 struct DenseColumns {
   std::vector<std::string> classes;    // their names
   std::vector<float> mean, deviation;  // by input, for normalising it
-  // Describes the labels and columns of the training file, so that other files can be read in the
-  // same way.
+  // A serialised description of the labels and columns of the training file, so that other files
+  // can be read in the same way.
   std::string form;
 
   explicit DenseColumns(const DenseTable& table);

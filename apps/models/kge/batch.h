@@ -19,7 +19,7 @@ namespace hemiola {
 struct KgeBatch {
   std::span<const KgeTriple> triples;
   // The negative samples. For the trainer KgeShared they are one set for the whole batch. For the
-  // trainer KgeOwn each triple has its own: first the wrong tails, then the wrong heads.
+  // trainer KgeOwn they are listed triple by triple: its wrong tails, and then its wrong heads.
   std::span<const Key> negatives;
   float rate = 0;     // the learning rate
   uint64_t seed = 0;  // for dropout
@@ -51,8 +51,9 @@ class KgeTrainer {
   // Returns the loss of one question from the `scores` of its n negatives and the score of its true
   // answer (`positive`), and replaces each score by the derivative of the loss with respect to it.
   float loss(float* scores, size_t n, float* positive) const;
-  // The optimiser's settings for the rows of a table. Its weights of the L2 penalty and of the N3
-  // penalty (the sum of cubed magnitudes) are not yet multiplied by how often the batch uses a row.
+  // The optimiser's settings for the rows of a table. They include the weights of the L2 penalty
+  // and of the N3 penalty (the sum of cubed magnitudes). These weights are not yet multiplied by
+  // how often the batch uses a row.
   KgeUpdate update_of(TableId table, float rate) const;
   // Converts the batch's relations into the form in which they are used for scoring, called *spread
   // form*. It differs from the stored row only for the model RotatE, whose angles become complex

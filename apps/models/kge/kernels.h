@@ -1,6 +1,6 @@
 // The inner loops of knowledge-graph embeddings (KGE), for each instruction set. This header must
 // not have inline functions, because the linker might keep a copy with instructions that the
-// machine lacks (kernels/vec_kernels.h).
+// machine lacks.
 //
 // A *question*, such as (head, relation, ?), is represented by a vector q, and an *answer* is an
 // entity, represented by its embedding e. A *row* is such a vector of floats, and RowPlaces gives
@@ -67,7 +67,7 @@ struct KgeKernels {
                     const float* packed, size_t n, float* scores, size_t ld) = nullptr;
   // w(i, j) is the derivative of the loss with respect to the score of answer j to question i. Adds
   // the gradients of the questions to dq, and those of the answers to de. Answers are rows, ld_e
-  // apart. For l1 and moduli only.
+  // apart. dq is laid out like q, and de like e. For l1 and moduli only.
   void (*distance_gradients)(KgeMatch match, const float* q, size_t ld_q, size_t m, size_t k,
                              const float* e, size_t ld_e, size_t n, const float* w, size_t ld_w,
                              float* dq, float* de) = nullptr;
@@ -75,7 +75,8 @@ struct KgeKernels {
   // Scores of n answers to one question; each is a row of k floats.
   void (*match)(KgeMatch match, const float* q, const RowPlaces& rows, size_t n, size_t k,
                 float* scores) = nullptr;
-  // One question and one answer with this score: dq += w d score / d q, de += w d score / d e.
+  // For one question and one answer with this score: adds w times the score's gradient with respect
+  // to q to dq, and w times that with respect to e to de.
   void (*match_gradient)(KgeMatch match, const float* q, const float* e, size_t k, float score,
                          float w, float* dq, float* de) = nullptr;
 
@@ -87,9 +88,9 @@ struct KgeKernels {
   float (*by_distance)(float* w, const float* scores, size_t n) = nullptr;
 
   // The losses of one question. `positive` is the score of its true answer, and `scores` are those
-  // of n negatives (wrong answers). Each returns the loss, and replaces the scores by the
-  // derivatives of the loss. A score of kKgeNoScore marks a negative to skip, whose derivative is
-  // 0. REQUIRES: n > 0.
+  // of n negatives (wrong answers). Each returns the loss, and replaces `scores` and `*positive` by
+  // the loss's derivatives with respect to them. A score of kKgeNoScore marks a negative to skip,
+  // whose derivative is 0. REQUIRES: n > 0.
   float (*softmax)(float* scores, size_t n, float* positive, const KgeLossStep& step) = nullptr;
   float (*logistic)(float* scores, size_t n, float* positive, const KgeLossStep& step) = nullptr;
   float (*self_adversarial)(float* scores, size_t n, float* positive,

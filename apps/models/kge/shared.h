@@ -13,7 +13,8 @@ namespace hemiola {
 class KgeShared : public KgeTrainer {
  public:
   using KgeTrainer::KgeTrainer;
-  // Takes one optimiser step on `params`, and returns the sum of the batch's losses.
+  // Takes one optimiser step, and returns the sum of the batch's losses. `params` is the worker's
+  // interface to the stored embeddings.
   double train(const KgeBatch& batch, Parameters& params) override;
 
  private:
@@ -28,7 +29,7 @@ class KgeShared : public KgeTrainer {
     uint32_t answer(KgeSide side) const { return side == KgeSide::tail ? tail : head; }
   };
   // A question of the current *chunk*, the part of the batch that is computed at once. `row` is its
-  // row in the matrices below, and `seed` is for dropout.
+  // index in q_, dq_ and scores_, and `seed` is for dropout.
   struct Question {
     const Slots& slots;
     KgeSide side;
@@ -63,6 +64,7 @@ class KgeShared : public KgeTrainer {
   // Applies the gradients. `latches` are the locks that protect rows from other threads.
   void update_entities(const KgeBatch& batch, Latches& latches);
   // Whether a score is a dot product or an l2 distance, both of which matrix products can compute.
+  // shape_.match, from the base class, is the model's scoring function.
   bool uses_products() const {
     return shape_.match == KgeMatch::dot || shape_.match == KgeMatch::l2;
   }
@@ -70,6 +72,7 @@ class KgeShared : public KgeTrainer {
   size_t negatives_ = 0;  // the number of distinct negatives, which have the first slots
   // Row strides (leading dimensions) of the matrices of embeddings, scores and relations.
   size_t ld_ = 0, ld_scores_ = 0, ld_relation_ = 0;
+  // The batch's distinct rows from the table of entities and from the table of relations.
   KgeRows entities_{kKgeEntities}, relations_{kKgeRelations};
   std::vector<Slots> slots_;
   // By question: the scores of the right answer and of the entity that the question gives (the
@@ -83,8 +86,8 @@ class KgeShared : public KgeTrainer {
   // The negatives' embeddings, as the columns of one matrix and as the rows of another.
   Arena<float> columns_, rows_;
   Arena<float> d_entities_, d_relations_;  // gradients, by slot
-  // If scores are l2 distances: the original scores, the negatives' squared lengths, and the sums
-  // of their weights.
+  // If scores are l2 distances: a copy of scores_ from before the weights replace them, the
+  // negatives' squared lengths, and the sums of their weights.
   std::vector<float> kept_, squares_, weight_sums_;
 };
 

@@ -1,7 +1,8 @@
 // The SIMD kernels for knowledge-graph embeddings that score a whole batch of *questions*, such as
 // (head, relation, ?), against many entities (the *answers*) at once. A score is the dot product of
 // their vectors, or minus their distance. `q` holds the vectors of m questions and `e` those of n
-// answers, each of k floats, and each `ld` is a row stride in floats. kernels.h has the details.
+// answers, each of k floats, and each `ld` is a row stride in floats. models/kge/kernels.h has
+// the details.
 //
 // A *packed* matrix is stored as vertical strips (*panels*) of kPanel columns, each of which is
 // contiguous in memory. kWidth is the number of floats in a SIMD register, and Floats<W> is a
@@ -22,6 +23,7 @@ using Matrix = Packed<2, kPanel>;
 
 // Packs n rows of k floats, whose addresses `rows` gives, as the columns of a k x n matrix.
 void pack_columns(const RowPlaces& rows, size_t n, size_t k, float* packed) {
+  // Fills all k rows of the packed matrix, beginning with row 0.
   Matrix::pack_columns(rows, n, k, 0, k, packed);
 }
 
@@ -29,6 +31,7 @@ void pack_columns(const RowPlaces& rows, size_t n, size_t k, float* packed) {
 struct Strided {
   static constexpr size_t kDepth = 1024;  // rows of a panel that stay in the cache of a core
   // How many rows of the result are computed at once; chosen so that their sums fill the registers.
+  // The argument, the width of the panel in registers, is not used.
   static constexpr size_t rows(size_t) { return kWidth == 16 ? 12 : 6; }
 
   const float* at;
@@ -48,6 +51,7 @@ struct Strided {
 void multiply(const float* a, size_t row_step, size_t k_step, size_t m, size_t k,
               const float* packed, size_t n, float* c, size_t ld, bool add) {
   const size_t whole = (n + kPanel - 1) / kPanel * kPanel;
+  // The argument 1 is a factor by which the product is scaled.
   Matrix::multiply(Strided{a, row_step, k_step}, m, k, packed, whole, 1, c, ld, add);
 }
 
@@ -104,8 +108,8 @@ void distances(KgeMatch match, const float* q, size_t ld_q, size_t m, size_t k, 
 
 // Adds the gradients of R questions to dq and those of n answers to de. `w` holds the gradient of
 // the loss with respect to each score, and `half` is the offset of the imaginary parts. run()
-// handles the columns c .. c + W - 1, and sweep() (kernels/vec_pack.h) calls it until all columns
-// are covered.
+// handles the columns c .. c + W - 1, and sweep(columns, 0, ...) (kernels/vec_pack.h) calls it for
+// all columns from 0 on.
 template <size_t R, bool kModuli>
 struct DistanceGradients {
   const float* q;

@@ -1,10 +1,11 @@
 // The SIMD implementations of the kernels for knowledge-graph embeddings that work on single rows
 // (embedding vectors). kernels.h documents each function, and simd.cc includes this file.
 //
-// Each struct ...Part is the body of a loop. sweep() (kernels/vec_pack.h) runs the loop by calling
-// run<W>(i), which handles W floats from index i on. `q` is the vector of a query such as (head,
-// relation, ?), `e` that of a candidate entity, and `dq` and `de` are their gradients. A complex
-// row has its real parts first, and its imaginary parts from index `half` on.
+// Each struct ...Part is the body of a loop. sweep(n, 0, part) (kernels/vec_pack.h) runs the loop
+// over the indices 0 .. n - 1 by calling run<W>(i), which handles W floats from index i on. `q` is
+// the vector of a query such as (head, relation, ?), `e` that of a candidate entity, and `dq` and
+// `de` are their gradients. A complex row has its real parts first, and its imaginary parts from
+// index `half` on.
 //
 // kWidth is the number of floats in a SIMD register, and Floats<W> is a vector of W floats. On such
 // vectors, root() is the square root, inverse_root() its reciprocal, magnitude() the absolute value
@@ -366,6 +367,7 @@ void count(const float* scores, size_t n, float than, size_t* above, size_t* equ
   *equal = part.equal_rest;
 }
 
+// Prefetches n floats into the processor's cache. The 0 means for reading, not for writing.
 void prefetch(const float* row, size_t n) { fetch<0>(row, n); }
 
 }  // namespace

@@ -22,9 +22,9 @@ struct FeatureColumns {
   BigArray<double> mean, variance;  // by feature; the variance of a constant is exactly 0
   BigArray<double> with_label;      // by feature: its covariance with the label
 
-  // Fills the columns by transposing `rows`. `run` executes the parts of this work, possibly in
-  // parallel; the default executes them one after the other. REQUIRES: this object is empty. Throws
-  // Error for 2^32 examples or more.
+  // Fills the columns by transposing `rows`, a sparse matrix with one row for each example. `run`
+  // executes the parts of this work, possibly in parallel; the default executes them one after the
+  // other. REQUIRES: this object is empty. Throws Error for 2^32 examples or more.
   void fill(const SparseExamples& rows, const Runner& run = in_order);
 
   uint32_t features() const { return static_cast<uint32_t>(mean.size()); }

@@ -34,7 +34,8 @@ class LassoTask : public Task {
   LassoTask(const NamedExamples& data, FeatureColumns columns, const LassoOptions& options);
 
   std::vector<TableSpec> tables() const override;
-  // Names each range of rows, so that a checkpoint's rows can be matched if the data have grown.
+  // Names each range of rows, so that a checkpoint's rows can be matched to those of the table if
+  // the data have grown.
   std::vector<std::vector<RowKind>> row_kinds() const override {
     return {{{"feature", columns_.features()}, {"bias", 1}}};
   }
@@ -44,14 +45,15 @@ class LassoTask : public Task {
     write(data_.form);
   }
   // plan() lists the blocks. train() processes the block that `work` names, and accesses the table
-  // through `params`.
+  // through `params`. It returns the block's number of features, and the objective before the
+  // update multiplied by that number.
   BlockPlan plan(uint32_t workers) const override;
   LossSum train(const Work& work, Parameters& params) const override;
 
   // The metrics are rmse, nonzeros, objective and to_gain. The last is the relative decrease of the
   // objective if one weight took its best value, summed over all weights. It is 0 only at the
   // solution. An evaluation is divided into parts, which workers compute separately. Each part adds
-  // to metric_sums() numbers (`sums`), and metrics() gets their totals.
+  // its statistics to `sums`, which has metric_sums() entries, and metrics() gets the totals.
   uint32_t evaluation_parts() const override;
   size_t metric_sums() const override;
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
@@ -60,7 +62,7 @@ class LassoTask : public Task {
   double l1() const { return options_.l1; }
   // The smallest penalty for which all weights are 0.
   double l1_for_none() const { return l1_for_none_; }
-  // The penalty in an epoch. It falls from l1_for_none() to l1() within the first half of the
+  // The L1 penalty in an epoch. It falls from l1_for_none() to l1() within the first half of the
   // epochs.
   double l1_in(uint32_t epoch) const;
 

@@ -25,10 +25,12 @@ namespace hemiola {
 
 class LdaCounts {
  public:
+  // `layout` has the sizes of the tables, and `params` is the worker's interface to their rows.
   LdaCounts(const LdaLayout& layout, Parameters& params) : layout_(layout), params_(params) {}
 
-  // These look up, read, add to and overwrite rows of any table. REQUIRES: the caller holds no
-  // latch (the lock of a row).
+  // These look up, read, add to and overwrite rows of any table. `access` says whether the caller
+  // will only read the rows or also change them.
+  // REQUIRES: the caller holds no latch (the lock of a row).
   std::vector<float*> rows(TableId table, std::span<const Key> keys, Access access);
   void copy(TableId table, const float* row, std::span<float> into);
   void add(TableId table, float* row, std::span<const float> change);
@@ -69,12 +71,14 @@ class LdaCounts {
                    std::span<const uint16_t> to);
 
  private:
-  // How many tokens' topics fit into one row of the table "tokens". A float holds several.
+  // How many tokens' topics fit into one row of the table "tokens". Such a row has kTokenRow
+  // floats, and each float holds in_float() topics.
   uint64_t in_row() const { return uint64_t{LdaLayout::kTokenRow} * layout_.digits().in_float(); }
   // The rows with the keys begin .. end - 1.
   std::vector<float*> rows(TableId table, uint64_t begin, uint64_t end, Access access);
   // The keys of the rows of the rare words among `words`, or with rare = false of the others.
   std::vector<Key> keys_of(std::span<const uint32_t> words, bool rare) const;
+  // Copies the row of the table "priors", which holds the priors followed by the evidence.
   std::vector<float> row_of_priors();
 
   const LdaLayout& layout_;

@@ -17,8 +17,8 @@ struct LdaMasses {
   const unsigned* topics = nullptr;  // the topic of each entry; nullptr: entry i is topic i
   const float* alpha = nullptr;      // the Dirichlet prior of each entry's topic
   const float* weight = nullptr;  // the probability of the token's word in that topic; see weigh()
-  float* scratch = nullptr;
-  size_t n = 0;  // the number of entries
+  float* scratch = nullptr;       // one float per entry, for draw()'s running sums of the masses
+  size_t n = 0;                   // the number of entries
 };
 
 struct LdaKernels {

@@ -51,18 +51,19 @@ class LdaLayout {
   static constexpr uint32_t kMaxTopics = 32'768;
   static constexpr uint32_t kMaxPerWord = 1 << 24;  // the most tokens that one word may have
   static constexpr uint32_t kTokenRow = 1024;       // floats in a row of `tokens`
-  // The corpus is divided into ranges of this many tokens, each with one row of `totals`. A block,
-  // the group of documents that a worker processes in one go (blocks.h), is counted in the row of
-  // the range in which it begins.
+  // The corpus is divided into ranges of this many tokens, each with one row of `totals`. A block
+  // is the group of documents that a worker processes in one go (blocks.h). All its tokens are
+  // counted in the row of the range in which it begins.
   static constexpr uint64_t kTotalled = 1 << 22;
 
   struct Word {
     uint32_t tokens = 0;  // how often the word occurs
     Key row;              // its row number in `rare` if it is rare, and otherwise in `words`
-    uint32_t column = 0;  // where its list begins within a row of `rare`
+    uint32_t column = 0;  // the index of the float at which its list begins in its row of `rare`
   };
 
-  // Throws Error if a word has more tokens than a float can count exactly.
+  // `words` is the vocabulary. Throws Error if a word has more tokens than a float can count
+  // exactly.
   LdaLayout(const Documents& documents, const Dictionary& words, uint32_t topics);
 
   std::vector<TableSpec> tables() const;
@@ -83,7 +84,7 @@ class LdaLayout {
   uint32_t topics_;
   uint64_t tokens_;
   TopicDigits digits_;
-  uint32_t rare_length_, rare_rows_ = 1;  // the length and the number of the rows of `rare`
+  uint32_t rare_length_, rare_rows_ = 1;  // of `rare`: the floats in a row, and the number of rows
   std::vector<Word> words_;
   std::vector<uint32_t> order_;
 };

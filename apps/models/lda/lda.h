@@ -20,8 +20,8 @@ namespace hemiola {
 struct LdaOptions {
   uint32_t topics = 100;
   float alpha = 0, beta = 0;  // the Dirichlet priors; 0: learnt from the data
-  // `batch` is the number of tokens in a step. The rows of the tables are prefetched `lookahead`
-  // steps ahead.
+  // A worker samples a block in steps (mini-batches) of about `batch` tokens. The rows of the
+  // tables are prefetched `lookahead` steps ahead.
   uint32_t batch = 131'072;
   uint32_t lookahead = 2;
   uint32_t workers = 1;  // the number of workers for which the documents are cut into blocks
@@ -41,7 +41,7 @@ class LdaTask final : public Task {
   std::vector<TableSpec> tables() const override { return layout_.tables(); }
   // For each table, what its rows stand for. Only the table with a row per word has an entry.
   std::vector<std::vector<RowKind>> row_kinds() const override;
-  // The list of blocks.
+  // The list of blocks. The argument, a number of workers, is ignored.
   BlockPlan plan(uint32_t) const override;
   // Samples new topics for the block that `work` names; `params` gives access to the tables. The
   // loss of a token is -log of its likelihood given all other tokens. The sum of these losses is
@@ -52,15 +52,17 @@ class LdaTask final : public Task {
 
   // Hooks run at the start of training, between epochs (to learn the priors), and before the model
   // is saved. A hook consists of hook_rounds() phases (*rounds*). In each, every worker calls
-  // run_hook(), and all finish it before the next begins.
+  // run_hook(), and all finish it before the next begins. `hook` gives the occasion, the round and
+  // the worker's number, by which the workers divide the work.
   uint32_t hook_rounds(Hook::When when) const override;
   void run_hook(const Hook& hook, Parameters& params) const override;
 
-  // The metrics are `perplexity` and its logarithm `log_loss` (shares.h), on held-out documents if
-  // there are any, and `miscounted`. A word's counts should add up to its number of tokens, and a
-  // topic's counts to its stored total; `miscounted` is the sum of the absolute differences. An
-  // evaluation is divided into parts that workers compute separately. Each part adds metric_sums()
-  // statistics to `sums`, and metrics() gets their totals.
+  // The metrics are `perplexity` and its logarithm `log_loss`, on held-out documents if there are
+  // any, and `miscounted`. For the first two, a document's topic proportions are fitted to one half
+  // of it and predict the other (shares.h). A word's counts should add up to its number of tokens,
+  // and a topic's counts to its stored total; `miscounted` is the sum of the absolute differences.
+  // An evaluation is divided into parts that workers compute separately. Each part adds
+  // metric_sums() statistics to `sums`, and metrics() gets their totals.
   uint32_t evaluation_parts() const override { return kParts; }
   size_t metric_sums() const override { return 3; }
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;

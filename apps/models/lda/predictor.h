@@ -11,8 +11,9 @@ namespace hemiola {
 std::unique_ptr<Predictor> topic_predictor(const ModelReader& model);
 
 // Writes the topic proportions of each document in the file `wanted.path` to the callback
-// `wanted.write`, one line per document. Returns how well the model predicts the words of these
-// documents, and how many documents that evaluation covers.
+// `wanted.write`, one line per document. Returns the perplexity and the log loss with which the
+// model predicts every second word of a document from its other words. Also returns how many
+// documents have enough known words for that evaluation.
 ScoredFile score_documents(const ModelReader& model, const ScoreRequest& wanted);
 
 }  // namespace hemiola

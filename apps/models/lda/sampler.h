@@ -11,7 +11,7 @@
 // topics. `sparse` splits (word[k] + beta) into its two terms, and sums up the first only over the
 // topics that the word has, as do Yao et al., "Efficient Methods for Topic Model Inference on
 // Streaming Document Collections" (KDD 2009). It draws from the term with beta by rejection
-// sampling, and proposes as if every topic had the smallest total[k].
+// sampling, whose proposal distribution treats every topic as if it had the smallest total[k].
 #pragma once
 
 #include <cstdint>
@@ -61,6 +61,7 @@ class LdaSampler {
   static constexpr size_t kAhead = 4;
   [[gnu::always_inline]] void prefetch(LdaToken token) {
     __builtin_prefetch(&topics_[token.place]);
+    // The document's topic counts, unless there are more than 256. A cache line holds 16 of them.
     for (size_t k = 0; stride_ <= 256 && k < stride_; k += 16)
       __builtin_prefetch(counts_of(token) + k);
   }
@@ -71,6 +72,7 @@ class LdaSampler {
   uint32_t others_in(uint32_t d) const {
     return static_cast<uint32_t>(begin_[d + 1] - begin_[d] - 1);
   }
+  // A random number in [0, 1), made from the top 24 of 64 random bits.
   float uniform() { return static_cast<float>(static_cast<int32_t>(random_() >> 40)) * 0x1p-24F; }
   // Adds `by` to the topic's counts for the document, the word and the corpus.
   void count(float* document, uint32_t topic, float by);

@@ -20,7 +20,8 @@
 
 namespace hemiola {
 
-// The training and test examples, and what the saved model must know about them.
+// The training and test examples, and what the saved model must know about them. A SparseSpans
+// is a view of examples in compressed sparse row (CSR) form.
 struct LinearData {
   SparseSpans train;  // must outlive the task, like `test`
   SparseSpans test;
@@ -44,7 +45,8 @@ struct LinearCounts {
 // Fills `counts`. Throws Error if the data do not fit the settings.
 void count(const LinearData& data, const LinearOptions& options, LinearCounts& counts);
 
-// The model together with its training data, in the form that the generic training loop runs.
+// The model together with its training data, in the form that the generic training loop runs. The
+// base class has what is common to all losses, such as the layout of the table.
 class LinearTask : public WeightsTask {
  public:
   // REQUIRES: the loss is logistic or squared. Throws Error for impossible settings, and if there
@@ -76,10 +78,10 @@ class LinearTask : public WeightsTask {
   double baseline_loss() const override;
 
   // The metrics are log_loss, auc and accuracy for the logistic loss, and rmse for the squared loss
-  // (LinearQuality). With l1 there is also `nonzeros`, the number of weights that are not 0. An
-  // evaluation is divided into parts, which workers compute separately. evaluate() adds the results
-  // of one part to `sums`, which has metric_sums() elements, and metrics() gets the totals over all
-  // parts.
+  // (the class LinearQuality computes them). With l1 there is also `nonzeros`, the number of
+  // weights that are not 0. An evaluation is divided into parts, which workers compute separately.
+  // evaluate() adds the results of one part to `sums`, which has metric_sums() elements, and
+  // metrics() gets the totals over all parts.
   uint32_t evaluation_parts() const override;
   size_t metric_sums() const override;
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
@@ -112,12 +114,12 @@ class LinearTask : public WeightsTask {
 
   LinearOptions options_;
   LinearData data_;
-  ExampleBlocks blocks_;
+  ExampleBlocks blocks_;          // which examples are in which block
   const LinearKernels& kernels_;  // the inner loops
   size_t longest_;                // the largest number of features in one example
   // By feature, the number of examples that have it. It is only filled under the scheme `merge`.
   std::vector<uint32_t> uses_;
-  // By feature, the scale of its penalties (see the top of this file). Empty if it is not needed.
+  // By feature, the scale of its penalties (see the top of this file). Empty if l1 and l2 are 0.
   std::vector<float> penalty_;
 };
 

@@ -7,9 +7,9 @@
 // penalty for the bias. It uses AdaGrad (Duchi, Hazan, Singer: Adaptive Subgradient Methods, JMLR
 // 2011) with a learning rate that falls linearly to 0.
 //
-// The model is a table (matrix) with one row for each feature and one for the bias
-// (weights_task.h). A row has a weight for each class. With two classes, only the second class has
-// a weight.
+// The model is a table (matrix) with one row for each feature and one for the bias. A row has a
+// weight for each class. With two classes, only the second class has a weight. weights_task.h
+// defines this table.
 //
 // Features need no scaling by the user: updates are scaled by the typical magnitude of each
 // feature's values, and a feature that all examples have is centred on its mean. Neither changes
@@ -45,7 +45,7 @@ void to_probabilities(std::span<float> scores);
 
 // Computes the metrics log_loss and accuracy from kSums running sums over the examples.
 struct SoftmaxQuality {
-  static constexpr size_t kSums = 3;  // the first counts the examples
+  static constexpr size_t kSums = 3;  // the number of examples, log loss, correct predictions
   // Adds one example, whose true class has the index `right`.
   static void add(std::span<double> sums, std::span<const float> probabilities, size_t right);
   static std::vector<Metric> metrics(std::span<const double> sums);
@@ -69,7 +69,8 @@ class SoftmaxTask : public WeightsTask {
   // How nodes combine their changes if each trains its own copy of the model.
   MergePlan merge_plan() const override;
   // Divides the examples into blocks, the units of work that workers are assigned. train() trains
-  // on the block that `work` names, and accesses the rows through `params`.
+  // on the block that `work` names, and accesses the rows through `params`. It returns the sum of
+  // the block's losses and its number of examples.
   BlockPlan plan(uint32_t workers) const override;
   LossSum train(const Work& work, Parameters& params) const override;
 
@@ -96,7 +97,7 @@ class SoftmaxTask : public WeightsTask {
   // One feature of an example, with its row of weights.
   struct Entry {
     float* row;
-    float value;
+    float value;  // centred, but not divided by d
     uint32_t feature;
   };
 
@@ -110,12 +111,13 @@ class SoftmaxTask : public WeightsTask {
   void for_probabilities(const ExampleRows& set, std::span<const uint32_t> examples, Access access,
                          Parameters& params, Use use) const;
   // One AdaGrad step for an example. `slopes` are the derivatives of its loss with respect to the
-  // scores, and `latches` are the locks of the rows.
+  // scores, `rate` is the learning rate, and `latches` are the locks of the rows.
   void learn(std::span<const Entry> entries, std::span<const float> slopes, float rate,
              Latches& latches) const;
 
   const ExampleRows train_, test_;
   LinearOptions options_;
+  // Which training examples belong to which block.
   const ExampleBlocks blocks_;
   const float in_example_;  // the mean number of entries in an example, including the bias
   float mean_weight_ = 1;   // of the training examples

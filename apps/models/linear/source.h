@@ -21,12 +21,12 @@ struct LoadedExamples {
   // the mean of the labels.
   std::map<std::string, double> facts;
 
-  // If the numeric columns of tabular data are used as they are (TableUse::plain), they are the
-  // first features, and this is their number. Otherwise it is 0.
+  // If the numeric columns of tabular data each become a single feature (TableUse::plain), they are
+  // the first features, and this is their number. Otherwise it is 0.
   uint32_t plain_numbers = 0;
 
-  // The disk cache of parsed data can also hold results that are computed from the training set.
-  // Returns the cache key for the result that is called `name`.
+  // Parsed data can be cached on disk, and that cache can also hold results that are computed from
+  // the training set. Returns the cache key for the result that is called `name`.
   CacheSource derived_source(const std::string& name) const;
   // Combines these examples with their task, the model that trains on them (models/task.h).
   // REQUIRES: the task's first parameter table has a row for each feature, then one for the bias.

@@ -12,7 +12,8 @@
 namespace hemiola {
 
 // Returns the mean of each feature. Here and below, `examples` has the indices of the sample in
-// `data`, and `features` is the number of features.
+// `data`, and `features` is the number of features. A SparseSpans is a view of examples in
+// compressed sparse row (CSR) form.
 std::vector<float> mean_example(const SparseSpans& data, std::span<const uint32_t> examples,
                                 uint32_t features);
 

@@ -6,8 +6,8 @@
 //
 // The only table, "weights", has a row for each feature and then one for the bias. A row has a
 // weight for each output, and with AdaGrad one sum of squared gradients for all of them. The
-// subclasses, for one output and for many classes, differ in how they compute a training step
-// (options.h).
+// subclasses, LinearTask for one output and SoftmaxTask for many classes, differ in how they
+// compute a training step. options.h compares them.
 #pragma once
 
 #include <utility>

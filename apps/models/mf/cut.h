@@ -63,6 +63,7 @@ class MfCut {
   float deviation_ = 0;
   float lowest_ = 0;
   float highest_ = 0;
+  // A BigArray is stored on the heap or in a memory-mapped file.
   BigArray<MfRating> ratings_;  // block after block
   BigArray<uint64_t> offset_;   // where each block begins, then the end
 };

@@ -34,7 +34,7 @@ struct MfKernels {
 
   // A stochastic gradient step for each rating, in order and in place. `users` and `items` give the
   // address of each row. Returns the sum of squared errors, each taken before its step. Other
-  // threads may change the same rows; then single floats of their changes or ours may be lost.
+  // threads may change the same rows. If two write the same float at once, one update may be lost.
   double (*train)(const MfRating* ratings, size_t n, const RowPlaces& users, const RowPlaces& items,
                   const MfStep& step) = nullptr;
   // Returns the sum of squared errors and changes nothing.

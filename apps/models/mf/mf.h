@@ -46,17 +46,19 @@ struct MfOptions {
   RateSchedule schedule;
   float l2 = 0.05f;       // each rating adds this penalty for its two rows
   float bias_l2 = 0.02f;  // the same for their biases
-  // The range of the initial factors. A larger one learns faster at first, but ends worse.
+  // The range of the initial factors. With a larger one, training is faster at first, but the
+  // final model is worse.
   float init_scale = 0.03f;
   // The normalisation that was saved in the checkpoint from which training resumes. If it is not
   // set, it is computed from the ratings.
   std::optional<MfScale> scale;
-  // Ratings in a step. 0 means a whole block, or with several workers about 1 % of a worker's
-  // ratings, which limits the harm of stale rows.
+  // The number of ratings in a training step. 0 means a whole block, or with several workers about
+  // 1 % of a worker's ratings, which limits the harm of stale rows.
   uint32_t batch = 0;
   // How many groups of users, and of items; 0: chosen from `workers` and the data.
   uint32_t groups = 0;
-  uint32_t workers = 1;     // for groups = 0: this many blocks can be trained at the same time
+  // If `groups` is 0, it is chosen so that this many blocks can be trained at the same time.
+  uint32_t workers = 1;
   Parallelism parallelism;  // how many workers there are, and how they synchronise
   uint64_t seed = 1;
 
@@ -118,8 +120,9 @@ class MfTask : public Task {
   // The loss of always predicting the mean rating.
   double baseline_loss() const override;
   // How the nodes' changes are combined under the scheme `merge`, a variant of local SGD: as their
-  // mean, or with AdaGrad as a sum that is scaled down for each row. The learning rate is doubled
-  // here because two rows move each prediction, and 1 is AdaGrad's epsilon.
+  // mean, or with AdaGrad as a sum that is scaled down for each row. That scaling is computed
+  // from the learning rate, doubled because two rows move each prediction, and from AdaGrad's
+  // epsilon, which is 1.
   MergePlan merge_plan() const override {
     if (options_.optimizer != Optimizer::adagrad) return {};
     return {MergePlan::Rule::adagrad, 2 * options_.rate, 1};
@@ -155,15 +158,16 @@ class MfTask : public Task {
                       Parameters& params) const;
   bool rotates() const { return options_.parallelism.rotating_nodes > 1; }
   std::array<Key, 2> partitions_of(uint32_t block) const;  // the one that stays is first
-  // Where the block's user rows and item rows are in memory under `rotate`.
+  // Where the block's user rows and item rows are in memory under `rotate`. `access` says whether
+  // they will be changed or only read.
   std::pair<RowPlaces, RowPlaces> partition_rows(uint32_t block, Access access,
                                                  Parameters& params) const;
   double train_rotating(const Work& work, const MfStep& step, Parameters& params) const;
   double train_fetched(uint32_t block, const MfStep& step, Parameters& params) const;
   double squared_error(std::span<const MfRating> ratings, const MfGroup& users,
                        const MfGroup& items, Parameters& params) const;
-  // Trains on some ratings of a block, and locks their rows with `latches` (short-lived locks) if
-  // that is needed.
+  // Trains on some ratings of a block, and locks their rows with `latches` (short-lived locks)
+  // unless these are disabled.
   double train_part(std::span<const MfRating> part, const RowPlaces& users, const RowPlaces& items,
                     const MfStep& step, Latches& latches) const;
 
@@ -178,7 +182,7 @@ class MfTask : public Task {
   std::vector<UserItem> known_;
   uint32_t users_;
   uint32_t items_;
-  const MfKernels& kernels_;
+  const MfKernels& kernels_;  // the inner loops, in the version for this CPU
 };
 
 }  // namespace hemiola

@@ -11,7 +11,8 @@
 namespace hemiola {
 
 // The model and its training data, behind the interface that the training loop calls. In the
-// methods, `params` is a worker's access to the rows.
+// methods, `params` is a worker's interface for reading and changing the rows. The base class has
+// the training set (clicks_) and the numbers of users, items and blocks (users_, items_, blocks_).
 class AlsTask final : public RankingTask {
  public:
   // `clicks` is the training set, and `tested` is the test set, if there is one.
@@ -20,10 +21,10 @@ class AlsTask final : public RankingTask {
   // Named numbers that are saved with the model.
   std::map<std::string, double> facts() const override;
   // Under the synchronisation scheme `merge`, nodes train their own copies of the model and combine
-  // their changes. The rule `short_sum` adds the changes up and clips the norm of the sum to a
-  // constant, or to the norm of the largest single change if that is greater. An update that only
-  // one node has made is therefore not diluted. `times`, the number of merges of each row during an
-  // epoch, is all zeros, so rows are merged only at the end of an epoch.
+  // their changes. The rule `short_sum` adds the changes up and clips the norm of the sum to 1.2,
+  // or to the norm of the largest single change if that is greater. An update that only one node
+  // has made is therefore not diluted. `times`, the number of merges of each row during an epoch,
+  // is all zeros, so rows are merged only at the end of an epoch.
   MergePlan merge_plan() const override {
     return {.rule = MergePlan::Rule::short_sum, .times = {std::vector<float>(users_ + items_)}};
   }

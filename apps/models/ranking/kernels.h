@@ -4,8 +4,8 @@
 // written a . b below.
 //
 // The loops are compiled once for each instruction set. This header must not define inline
-// functions, because the linker might keep a copy with instructions that the machine lacks
-// (kernels/vec_kernels.h).
+// functions, because the linker might keep a copy with instructions that the machine lacks.
+// kernels/vec_kernels.h has the same rule.
 #pragma once
 
 #include <cstddef>
@@ -32,7 +32,7 @@ struct RankingKernels {
                 float* out) = nullptr;
   // out[u * kRankedAtOnce + i] = users[u] . items[i], for m users and n <= kRankedAtOnce items. The
   // rounding of a score does not depend on the positions u and i. `room` is scratch memory for
-  // kRankedAtOnce rows.
+  // kRankedAtOnce * factors floats.
   void (*score_all)(float* const* users, size_t m, float* const* items, size_t n, size_t factors,
                     float* room, float* out) = nullptr;
   // How many of n scores are at least `least`.

@@ -4,7 +4,7 @@
 // fixed row has a score s, which is its dot product with the row being solved for. The loss of that
 // row is
 //
-//   sum over its clicks of weight * (1 - s)^2  +  unclicked * sum over the rest of s^2
+//   sum over its clicks of weight * (1 - s)^2  +  unclicked * sum over other fixed rows of s^2
 //     +  penalty * |row|^2
 //
 // The sum over all fixed rows is computed from the sum of their outer products (the Gram matrix),
@@ -25,8 +25,8 @@ class LeastSquares {
  public:
   using Rows = std::span<float* const>;
 
-  // `factors` is the length of a row. `unclicked` is the weight of a pair without a click, and
-  // `penalty` that of the L2 penalty, as in the loss above.
+  // `factors` is the length of a row. `unclicked` is the weight of a user-item pair without a
+  // click, and `penalty` that of the L2 penalty, as in the loss above.
   LeastSquares(size_t factors, float unclicked, float penalty);
   LeastSquares(const LeastSquares&) = delete;
 

@@ -82,11 +82,13 @@ class RankingTask : public Task {
 
   // A row's key is its number in the table.
   Key item_key(uint32_t item) const { return Key{users_ + item}; }
-  // Fetches the rows with these keys, and stores a pointer to each in `out`.
+  // Fetches the rows with these keys, and stores a pointer to each in `out`. `access` says whether
+  // the caller will only read them or also change them. `params` is the worker's interface to the
+  // table.
   static void find_rows(std::span<const Key> keys, Access access, Parameters& params,
                         std::vector<float*>& out);
-  // Returns `loss`, or throws Error if it is not finite. `work` says on which part of the data and
-  // in which epoch the loss was computed.
+  // Returns `loss`, a training loss summed over examples, or throws Error if it is not finite.
+  // `work` says on which part of the data and in which epoch the loss was computed.
   static LossSum finite(LossSum loss, const Work& work);
 
   RankingOptions options_;

@@ -36,7 +36,8 @@ inline RatingsSplit circles(uint32_t users, uint32_t items, uint32_t clicks) {
 }
 
 // Makes a *task* of the type Kind, an object that holds these clicks and the code that trains and
-// evaluates a model on them. The default trains by alternating least squares.
+// evaluates a model on them. The default trains by alternating least squares. Ratings below
+// `options.min_rating` do not count as clicks, and the test set omits clicks of the training set.
 template <class Kind = AlsTask>
 Kind ranking_of(const RatingsSplit& split, const RankingOptions& options) {
   const Clicks clicks(split.train, options.min_rating);
@@ -50,19 +51,20 @@ struct Learner {
   explicit Learner(const RankingTask& of, bool by_pointer = false)
       : task(of),
         tables(task.tables(), by_pointer),
-        params(tables, task.samplers(), 3, by_pointer) {}
+        params(tables, task.samplers(), /*seed=*/3, by_pointer) {}
 
   // Runs the epoch with this number: trains once on each block (part) of the training data.
   // Returns the summed loss.
   LossSum epoch(uint32_t number) {
     LossSum sum;
-    for (uint32_t b = 0; b < task.plan(1).blocks.size(); ++b) {
-      const LossSum part = task.train({b, number, {}}, params);
+    for (uint32_t b = 0; b < task.plan(/*workers=*/1).blocks.size(); ++b) {
+      const LossSum part = task.train({/*block=*/b, /*epoch=*/number, /*next=*/{}}, params);
       sum.sum += part.sum, sum.examples += part.examples;
     }
     return sum;
   }
-  // Evaluates the model, and returns the metrics by name.
+  // Evaluates the model, and returns the metrics by name. The evaluation is divided into parts,
+  // each of which adds to the `sums` from which the metrics are computed.
   std::map<std::string, double> measured() {
     std::vector<double> sums(task.metric_sums());
     for (uint32_t p = 0; p < task.evaluation_parts(); ++p) task.evaluate(p, params, sums);
@@ -71,6 +73,7 @@ struct Learner {
     return all;
   }
   // The embedding with this key, without the optimiser's state that may follow it in its row.
+  // That state is one float, and exists if `value_columns` is not 0.
   std::vector<double> row(uint32_t key) {
     const auto row = tables.row(kTable, Key{key});
     return {row.begin(), row.end() - (task.tables()[0].value_columns > 0)};
@@ -78,6 +81,7 @@ struct Learner {
 
   const RankingTask& task;
   LocalTables tables;
+  // The worker's access to `tables`. It draws random keys from the distributions task.samplers().
   LocalParameters params;
 };
 

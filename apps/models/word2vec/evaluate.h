@@ -39,7 +39,7 @@ class WordEvaluation {
   // `table` is the matrix of parameters with the vectors: `words` rows of `dim` floats. Only words
   // with an index below `analogy_words` can be answers, and an analogy is left out unless all four
   // of its words have such an index. Throws Error if `questions` has an index that is not below
-  // `words`.
+  // `words`. `kernels` has the vectorised loops that compute dot products.
   WordEvaluation(const WordQuestions& questions, TableId table, uint32_t dim, uint32_t words,
                  uint32_t analogy_words, const Word2VecKernels& kernels);
 

@@ -17,8 +17,8 @@ class HeldOutText {
  public:
   // `windows` yields the context windows of the held-out sentences, and `negatives` is the
   // distribution of negative samples. Each pair of a word and a word in its window gets `draws`
-  // negative samples, which are the same in every evaluation. `dim` is the length of a word vector,
-  // and `kernels` has the numeric routine that computes the loss.
+  // negative samples, which `seed` makes the same in every evaluation. `dim` is the length of a
+  // word vector, and `kernels` has the numeric routine that computes the loss.
   HeldOutText(Word2VecWindows windows, const SamplerSpec& negatives, uint32_t draws, uint32_t dim,
               uint64_t seed, const Word2VecKernels& kernels);
 

@@ -36,9 +36,9 @@ struct Word2VecKernels {
   static const Word2VecKernels plain, baseline, avx2, avx512;
 
   // Takes a gradient step for each input row in turn, which updates it and all output rows of its
-  // group. Returns the loss before the steps: -log sigmoid(x.y) for the positive word, and -log
-  // sigmoid(-x.y) for negative samples. Other threads may change the same rows; then single floats
-  // of their changes or ours may be lost.
+  // group. Returns the sum of the losses, each taken just before its step: -log sigmoid(x.y) for
+  // the positive word, and -log sigmoid(-x.y) for negative samples. Other threads may change the
+  // same rows; then single floats of their changes or ours may be lost.
   double (*train)(const Word2VecGroups& groups, const RowPlaces& input, const RowPlaces& output,
                   const Word2VecStep& step) = nullptr;
 

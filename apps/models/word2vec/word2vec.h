@@ -51,7 +51,7 @@ struct Word2VecOptions {
   uint32_t lookahead = 8;  // rows and negatives are prefetched this many steps ahead
   // A block is the part of the text that a worker is assigned at once.
   uint32_t block = 0;               // words in a block; 0: depends on `workers` and the text
-  uint32_t workers = 1;             // used to choose the size of a block if `block` is 0
+  uint32_t workers = 1;             // on all nodes; used to choose a block's size if `block` is 0
   uint32_t analogy_words = 30'000;  // analogies use only this many most frequent words
   Parallelism parallelism;          // how many workers there are, and how they synchronise
   uint64_t seed = 1;
@@ -59,11 +59,11 @@ struct Word2VecOptions {
 
 // The data must outlive the task. Words are numbered by frequency; 0 is the most frequent.
 struct Word2VecData {
-  std::span<const uint32_t> tokens;         // the text
-  std::span<const uint64_t> sentence_ends;  // places in `tokens`, ascending. Windows do not cross
-                                            // them. Empty: there is one sentence
-  std::span<const uint64_t> counts;         // by word: how often it is in the text; descending
-  WordQuestions questions;                  // analogies and word similarities for the evaluation
+  std::span<const uint32_t> tokens;            // the text
+  std::span<const uint64_t> sentence_ends;     // positions in `tokens`, ascending. Windows do not
+                                               // cross them. Empty: there is one sentence
+  std::span<const uint64_t> counts;            // by word: how often it is in the text; descending
+  WordQuestions questions;                     // analogies and word similarities for the evaluation
   std::span<const uint32_t> held_tokens = {};  // sentences that are held out for evaluation
   std::span<const uint64_t> held_ends = {};    // like sentence_ends, for held_tokens
 };
@@ -106,18 +106,18 @@ class Word2VecTask : public Task {
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
   std::vector<Metric> metrics(std::span<const double> sums) const override;
 
-  // The rate of the step that begins at `place` in the text, whichever worker does it.
+  // The rate of the step that begins at position `place` of the text, whichever worker does it.
   float rate_at(uint32_t epoch, uint64_t place) const;
 
  private:
   Word2VecOptions options_;
-  Word2VecWindows windows_;
-  WordEvaluation evaluation_;
+  Word2VecWindows windows_;    // chooses the centre words and their windows
+  WordEvaluation evaluation_;  // scores the vectors on analogies and word similarities
   // By word: how often it is expected to occur in an epoch, after subsampling.
   std::vector<float> uses_;
   std::shared_ptr<const std::vector<float>> weights_;  // by word, for drawing negatives
   std::optional<const HeldOutText> held_out_;
-  const Word2VecKernels& kernels_;
+  const Word2VecKernels& kernels_;  // the inner loops, compiled for an instruction set
 };
 
 }  // namespace hemiola

@@ -48,7 +48,8 @@ class GroupCodec {
   // Forgets the sums of the decoded differences. Called when the group has changed.
   void forget();
 
-  // Encodes x, and replaces it by what the message decodes to.
+  // Encodes x, which is a delta or the difference between two groups' means, and replaces it by
+  // what the message decodes to.
   Message pack(std::span<float> x) { return pack(x, random_); }
   Message pack(std::span<float> x, Random& random);
   // Throws std::runtime_error for an invalid message.

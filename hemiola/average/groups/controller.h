@@ -122,6 +122,7 @@ class GroupController {
   // The header of a message about the round or trade `id`, which the group `by` has begun. `work`
   // says whether it is a round or a trade.
   GroupHead head_of(GroupWork work, uint32_t by, uint32_t id) const;
+  // `kind` is the type of the message, and `tail` is the data that follow its header.
   void send(Kind kind, GroupHead head, WorkerId to, std::span<const std::byte> tail = {});
 
   void on_ready(MemberState& member, const GroupMessage& message, Instant now);
@@ -130,7 +131,7 @@ class GroupController {
   // Handles a message from the controller of another group.
   void on_other(const GroupMessage& message, Instant now);
   std::vector<uint32_t> available_members() const;  // indexes of the ready and the idle ones
-  // The counts and conditions from which try_begin_round() decides.
+  // The facts from which try_begin_round() decides, such as how many members are ready or idle.
   GroupState state(Instant now) const;
   // Begins a round if the group need not wait for further members.
   void try_begin_round(Instant now);
@@ -139,6 +140,8 @@ class GroupController {
 
   void propose();
   void on_proposal(const GroupMessage& message, Instant now);
+  // With these two, the controllers of a trade tell each other the size of their group and the
+  // owners of its mean's slices.
   void read_owners(const GroupMessage& message, Trade& trade) const;
   void send_owners(Kind kind, const Trade& trade);
   void run_trade();
@@ -160,7 +163,7 @@ class GroupController {
   uint32_t round_ = 0;
   uint32_t rounds_ = 0;  // the number of rounds since the last trade
   uint32_t proposals_ = 0;
-  uint32_t trades_ = 0;  // begun
+  uint32_t trades_ = 0;  // the number of trades begun so far
   bool frozen_ = false;
   std::optional<OpenRound> open_round_;
   std::optional<Trade> trade_;

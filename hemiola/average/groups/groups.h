@@ -44,8 +44,9 @@
 namespace hemiola {
 
 // Runs the scheme for the workers of one node, whose copies of the model are in `replica_group`.
-// The node calls the methods of Strategy when something happens, such as the end of a worker's step
-// (stepped()). They add their messages and timers to `out`.
+// That object is not one of the groups above: it stands for all workers of the job. Strategy is the
+// interface of averaging schemes. The node calls its methods when something happens, such as the
+// end of a worker's step (stepped()). They add their messages and timers to `out`.
 class GroupRounds final : public Strategy {
  public:
   explicit GroupRounds(ReplicaGroup& replica_group);
@@ -55,6 +56,7 @@ class GroupRounds final : public Strategy {
   void became_idle(WorkerId worker, Instant now, Outbox& out) override;
   void all_idle() override { ++pass_; }  // all workers of the job are idle; a new pass begins
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
+  // A controller's timer has fired. `tag` is that worker's id plus 1.
   void on_timer(uint64_t tag, Instant now, Outbox& out) override;
   // Whether all rounds and trades that this idle worker or its group has begun have ended.
   bool exchanges_complete(WorkerId worker) const override {
@@ -85,7 +87,7 @@ class GroupRounds final : public Strategy {
     return workers_[w.value - replica_group_.local()[0].value];
   }
 
-  GroupSettings settings() const;
+  GroupSettings settings() const;  // the job's options that a controller needs, such as S
   // Gives the worker a new GroupController if its plan makes it a controller, and otherwise none.
   void control(LocalWorker& s);
   void handle(LocalWorker& s, const GroupMessage& message, Instant now, Outbox& out);
@@ -95,6 +97,7 @@ class GroupRounds final : public Strategy {
   void after_control(LocalWorker& s, Instant now, Outbox& out);
   void report(LocalWorker& s, Instant now);  // sends its members' step times to worker 0
   void on_speeds(const GroupMessage& message);
+  // Sends the plan `next`, in a message that belongs to the older plan with the number `plan`.
   void send_plan(Kind kind, WorkerId from, WorkerId to, uint32_t plan, const GroupPlan& next);
   GroupPlan read_plan(const GroupMessage& message) const;
   // Adopts a new plan, and handles the messages that have waited for it.
@@ -102,6 +105,7 @@ class GroupRounds final : public Strategy {
 
   // The compression method and its buffers, if values are sent compressed; otherwise nullptr.
   const std::unique_ptr<LinkBasis> basis_;
+  // Sends and parses the messages of this scheme.
   GroupSender sender_;
   std::vector<LocalWorker> workers_;   // of the local workers
   std::optional<GroupSpeeds> speeds_;  // only on worker 0's node: the reported step times

@@ -23,10 +23,11 @@ class GroupMeetings {
   // Records that these members, given by their indices in the group, take part in a round.
   void met(std::span<const uint32_t> members);
 
-  // `members` are those that are ready for the next round. Returns true if the group has split: the
-  // ready members have all met each other, and at least two absent members have met each other but
-  // none of the ready ones. The round should then wait for an absent member. A single slow member
-  // is thus no split, and a group never splits if a round needs more than half of it.
+  // `members` are those that are *ready* for the next round: they wait for it, or have no training
+  // work left. The others are *absent*. Returns true if the group has split: the ready members have
+  // all met each other, and at least two absent members have met each other but none of the ready
+  // ones. The round should then wait for an absent member. A single slow member is thus no split,
+  // and a group never splits if a round needs more than half of it.
   bool apart(std::span<const uint32_t> members) const;
 
  private:

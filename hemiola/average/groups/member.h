@@ -143,6 +143,8 @@ class GroupMember {
   // Averages the chunks of this worker's block that have arrived from all participants.
   void average_arrived(Work& work);
   void average_next(Work& work);
+  // For one chunk of this worker's block: sends the other participants their deltas towards `mean`,
+  // and adds this worker's delta to `own`, its values of that chunk.
   void send_deltas(Work& work, std::span<const float> mean, std::span<float> own);
 
   void begin_trade(Work& work, const GroupMessage& message);

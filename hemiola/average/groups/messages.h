@@ -37,8 +37,8 @@ enum class GroupWork : uint32_t {
 //   done          to the controller: the member has added all deltas
 //   close         to members: all members have sent `done`
 //   ended         to the controller: the member has seen `close`
-//   drained       to a member without work left: nothing that this group began is in flight; `id`
-//                 is the ReadyTail::sequence of that member's last member_ready
+//   drained       to a member without work left: no round or trade that this group began is in
+//                 flight; `id` is the ReadyTail::sequence of that member's last member_ready
 //   regrouped     to members: the number of the new plan and the workers of all its groups
 //
 // Between members, each about one chunk of a segment (member.h):

@@ -14,23 +14,26 @@ namespace hemiola {
 
 struct StepTime {
   WorkerId worker;
-  float seconds = 0;  // the duration of a step, excluding time spent waiting; 0: unknown
+  float seconds = 0;  // the duration of a step, without waiting for other workers; 0: unknown
 };
 
 class GroupSpeeds {
  public:
   // `plan` is the initial assignment of workers to groups. `enough` is how many members of a group
-  // must have finished a step before the group averages.
+  // must have finished a step before the group averages. `seed` is for breaking ties between
+  // equally fast workers at random.
   GroupSpeeds(GroupPlan plan, uint32_t enough, uint64_t seed);
 
   // Stores the step times of one group. Plans are numbered, and the argument `plan` is the number
   // of the one under which the times were measured; they are ignored unless that is the current
-  // plan. Returns true if the times have led to a better plan, which plan() returns from then on;
-  // all speeds must then be measured again. Throws std::runtime_error for an unknown worker.
+  // plan. Returns true if the times have led to a plan that promises more steps per second, which
+  // plan() returns from then on; all speeds must then be measured again. Throws std::runtime_error
+  // for an unknown worker.
   bool report(uint32_t plan, std::span<const StepTime> times);
 
   const GroupPlan& plan() const { return plan_; }
-  // Explains in words why the workers were or were not regrouped at the last decision.
+  // Explains in words why the workers were or were not regrouped in the last call of report() that
+  // was not ignored.
   const std::string& reason() const { return reason_; }
 
  private:

@@ -25,7 +25,7 @@ struct AverageCall : Call {
   AverageOp op;
 };
 
-// The worker has finished a step. Completes when it may start the next one from its replica.
+// The worker has finished a step. Completes when it may use its replica for the next step.
 struct StepCall : AverageCall {
   StepCall() : AverageCall(AverageOp::step) {}
   uint64_t examples = 1;  // in: the training examples that it has processed since its last StepCall
@@ -44,7 +44,8 @@ struct IdleCall : AverageCall {
 // Posted by all workers of the job after a pass. Completes when every node has the exact mean of
 // all replicas, in ReplicaSet::mean(); the replicas do not change. The scheme `merge`
 // (schemes/merging.h) is an exception. Its nodes periodically combine their changes to some rows of
-// the model's matrices, and this call makes them combine their changes to all rows.
+// the model's matrices, and this call makes them combine their changes to all rows, which does
+// change the replicas.
 //
 // A replica is *borrowed* if it lies in arrays of the user's training code, on which the scheme
 // works directly (replica.h). Such replicas are overwritten with their mean, and `reasons` is then
@@ -67,8 +68,9 @@ struct MeanCall : AverageCall {
   std::map<std::string, uint64_t> reasons;
 };
 
-// For checkpoints, while all workers are idle: lists the state of the averaging scheme, such as its
-// momentum, in `fields`. The fields must be read before any worker continues.
+// For checkpoints, while all workers are idle: passes each variable of the averaging scheme's
+// state, such as its momentum, to `fields`, which saves or restores it. The fields must be read
+// before any worker continues.
 struct CheckpointCall : AverageCall {
   CheckpointCall() : AverageCall(AverageOp::checkpoint) {}
   StateFields* fields = nullptr;

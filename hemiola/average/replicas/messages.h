@@ -22,7 +22,8 @@ inline std::span<const float> floats_of(const Bytes& bytes) {
   return {reinterpret_cast<const float*>(bytes.data()), bytes.size() / sizeof(float)};
 }
 
-// A message between the workers `head.from` and `head.to`.
+// A message between the workers `head.from` and `head.to`. The concept Packed means a trivially
+// copyable type, which is sent as the bytes that it has in memory.
 template <Packed Head>
 struct WorkerMessage {
   Kind kind{};  // the type of the message

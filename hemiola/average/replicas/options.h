@@ -10,6 +10,8 @@
 //   outer           local SGD in which a second (outer) optimiser applies the workers' mean change
 //   diloco          like outer, but nobody waits for slow workers or for the exchange
 //   merge           local SGD in which frequently used parameters are synchronised more often
+//
+// A worker is *ready* when it has finished its training step.
 #pragma once
 
 #include <algorithm>
@@ -92,8 +94,8 @@ struct AverageOptions {
   // in rounds of averaging within a group.
   uint32_t group_trade_every = 1;
   uint32_t group_regroup_every = 16;
-  // groups: once a member has waited this long, two members that have ended their steps are enough
-  // for a round. With 0 there is no timeout, and no result depends on the time.
+  // groups: once a ready member has waited this long for a round, two ready members are enough to
+  // start one. With 0 there is no timeout, and no result depends on the time.
   double group_patience_seconds = 0;
 
   // How to weight a stale step, which is one during which averaging changed the worker's values.
@@ -114,8 +116,10 @@ struct AverageOptions {
 
   // merge: how the nodes combine their changes (schemes/merging.h).
   MergePlan merge;
-  uint32_t merge_rounds = 1;  // rounds per pass over the data
-  uint64_t merge_after = 1;   // the examples that a node trains on between two rounds
+  // merge: the usual number of rounds per pass over the data, and the resulting number of examples
+  // that a node trains on between two rounds.
+  uint32_t merge_rounds = 1;
+  uint64_t merge_after = 1;
 
   AverageSabotage sabotage = AverageSabotage::none;
 };

@@ -148,8 +148,8 @@ class Replica {
 // The replicas of one node's workers, and the mean over all workers of the job.
 class ReplicaSet {
  public:
-  // `place` holds this node's number and the numbers of nodes and workers. Throws Error for a model
-  // that cannot be replicated.
+  // `place` holds this node's number and the numbers of nodes and workers. `options` has the
+  // averaging scheme and its settings. Throws Error for a model that cannot be replicated.
   ReplicaSet(std::vector<TableSpec> tables, Place place, AverageOptions options);
   // `memory` has one entry for each worker of this node. These replicas are borrowed, and such a
   // set has no layout() and no mean().
@@ -172,8 +172,8 @@ class ReplicaSet {
   void on_joining_running_job() { joined_running_job_ = lacks_model_ = true; }
 
   // With compression, workers send differences from values that both ends know
-  // (schemes/link_copies.h). These are the first such values: the initial model, or the mean at the
-  // last membership change.
+  // (schemes/link_copies.h). These shared values start as common_start(), which is the initial
+  // model, or the mean at the last membership change.
   std::span<const float> common_start() const { return common_start_; }
   // Does nothing if the scheme does not need them.
   void set_common_start(std::span<const float> values);
@@ -195,7 +195,7 @@ class ReplicaSet {
   }
 
   // The mean of all replicas, laid out like a replica. Its optimiser state is meaningful only if
-  // shared(). It is written while all workers of the node are blocked in a call.
+  // shared(). It is written while all workers of the node are blocked in a call to Hemiola.
   float* mean() const { return mean_.data(); }
 
  private:

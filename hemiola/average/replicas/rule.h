@@ -2,7 +2,7 @@
 // schemes the workers train their own copies of the model (replicas) and average them.
 //
 // A scheme determines who averages with whom, when, and who waits for whom. Each is implemented by
-// a Strategy in average/schemes or average/groups.
+// a subclass of Strategy in the folder average/schemes or average/groups.
 #pragma once
 
 #include <cstdint>
@@ -25,8 +25,9 @@ struct AverageRule {
                 // its neighbours in a directed graph of the workers (SGP, Assran et al. 2019)
     consensus,  // each worker takes the weighted mean with all its neighbours in a graph of the
                 // workers (D-PSGD, Lian et al. 2017)
-    backup,     // like consensus, but only with the neighbours that are ready in time; the
-                // setting calls it backup_workers (cb-DyBW, Xiong et al. 2021)
+    backup,     // like consensus, but only with the neighbours that have finished their step
+                // when a round of averaging stops waiting (schemes/close_rule.h); the setting
+                // calls it backup_workers (cb-DyBW, Xiong et al. 2021)
   };
 
   Kind kind = Kind::allreduce;
@@ -36,10 +37,10 @@ struct AverageRule {
   uint32_t late = 4;     // pushsum: how many steps a sender may lag before its receiver waits
 
   // Whether this is the scheme `merge`, under which the workers of a node share one replica, and
-  // the nodes combine their changes to it several times per epoch (schemes/merging.h).
+  // the nodes combine the changes to their replicas several times per epoch (schemes/merging.h).
   bool merges() const { return kind == Kind::local && every == 0; }
 
-  // Whether each exchange gives all replicas the same values, apart from the training steps that
+  // Whether each averaging gives all replicas the same values, apart from the training steps that
   // workers have taken since.
   bool keeps_replicas_alike() const {
     return kind == Kind::allreduce || kind == Kind::local || has_outer_optimizer();

@@ -39,6 +39,7 @@ namespace hemiola {
 // The workers of the job, as a strategy sees them.
 class ReplicaGroup {
  public:
+  // `replicas` holds the replicas of this node's workers.
   explicit ReplicaGroup(ReplicaSet& replicas);
 
   const Place& place() const { return replicas_.place(); }  // which workers run on which node
@@ -51,6 +52,7 @@ class ReplicaGroup {
   size_t values() const { return replicas_.values(); }  // floats in a replica
   const Chunking& chunking() const { return options().chunking; }
   uint32_t chunks() const { return chunking().count(values()); }  // in a replica
+  // Where each row is, in a worker's rows and in its values.
   const ReplicaLayout& layout() const { return replicas_.layout(); }
   // This node's buffer for the mean of all replicas.
   float* mean() const { return replicas_.mean(); }
@@ -107,7 +109,7 @@ class ReplicaGroup {
     bool is_collected = false;    // the values include the changes of the step just finished
     bool idle_announced = false;  // other nodes know that it is idle
     uint32_t changes = 0;         // exchanges since the worker was released
-    Instant since;                // when the current call was posted
+    Instant since;                // when the worker made that request
     Instant warned_at;            // when a long wait was last logged; at first `since`
 
     // Whether the values include everything that the worker has trained.
@@ -155,6 +157,7 @@ class Strategy {
   virtual bool merge_all(Outbox&) { return false; }
   virtual bool has_merged() const { return false; }
   virtual void on_message(const Envelope& message, Instant now, Outbox& out) = 0;
+  // A timer that the strategy has set with Outbox::wake_at() has fired. The number is its tag.
   virtual void on_timer(uint64_t, Instant, Outbox&) {}
 
   // Whether all exchanges that this idle worker began are complete.
@@ -192,7 +195,7 @@ class Strategy {
   virtual void state(StateFields&) {}
 
   // For the statistics at the end of training: how many rounds ended for each reason, such as "all
-  // were ready".
+  // were ready" (to average).
   const std::map<std::string, uint64_t>& reasons() const { return reasons_; }
 
  protected:

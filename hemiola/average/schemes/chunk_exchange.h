@@ -3,12 +3,13 @@
 // consecutive slices, called *chunks*.
 //
 // Sending a whole model as one message would need several copies of it, and messages have a maximum
-// size. The worker therefore keeps only a fixed number of chunks, the *window*, in flight (see
-// Chunking). It remembers what it has sent of a chunk until the same chunk of every partner has
-// arrived. It then *mixes* the chunk, which adds weight * (theirs - sent) to its own values for
-// each partner, where `theirs` is the partner's chunk. For each chunk that it has mixed, it sends a
-// further one. With compression, `theirs` and `sent` are the approximations of each side's values
-// that both sides hold (link_copies.h).
+// size. The worker therefore keeps only a fixed number of chunks, the *window*, in flight. The
+// sizes of a chunk and of the window are in replicas/options.h. The worker remembers what it has
+// sent of a chunk until the same chunk of every partner has arrived. It then *mixes* the chunk,
+// which adds weight * (theirs - sent) to its own values for each partner, where `theirs` is the
+// partner's chunk. For each chunk that it has mixed, it sends a further one. With compression,
+// `theirs` and `sent` are the approximations of each side's values that both sides hold, as
+// link_copies.h describes.
 //
 // Invariants:
 // - If a worker and its partner use the same weight, one gains exactly what the other loses,

@@ -15,9 +15,9 @@
 // Singh, Li, arXiv 2102.06280, 2021). Each worker has its own TreeRule and knows only when its own
 // edges were last used. It sends the message `subtree_used` to its parent when all edges of its
 // subtree have been used in the cycle. The root then sends the message `cycle` down the tree to
-// begin the next cycle. That cycle starts with the round after the last of those uses. Until
-// `cycle` reaches a worker, all its tree edges still count as used, so it cannot close a round of
-// the new cycle prematurely.
+// begin the next cycle. Its first round is the one after the last use of a tree edge in the old
+// cycle. Until `cycle` reaches a worker, all its tree edges still count as used, so it cannot close
+// a round of the new cycle prematurely.
 #pragma once
 
 #include <cstdint>

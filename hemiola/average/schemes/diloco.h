@@ -110,7 +110,7 @@ class Diloco final : public Strategy {
   bool is_blocked(const Member& m) const {
     return replica_group_.waits(m.id) || replica_group_.is_idle(m.id);
   }
-  // Whether the worker has taken H steps since its last contribution.
+  // Whether the worker has taken H (`rule.every`) steps since its last contribution.
   bool is_due(const Member& m) const { return m.steps >= replica_group_.options().rule.every; }
 
   // For the workers that are not computing: applies the means that have arrived, opens a round if
@@ -141,7 +141,7 @@ class Diloco final : public Strategy {
   const uint32_t chunks_;
   std::vector<float> shared_;
   const std::span<float> momentum_;
-  // What compression has left out of the means of this node's chunks, one after the other.
+  // For each chunk that this node owns, in order: what compression has left out of its mean.
   std::vector<float> residual_;
   std::vector<float> scratch_;  // for one chunk
   std::vector<Member> members_;
@@ -149,6 +149,7 @@ class Diloco final : public Strategy {
   uint32_t round_ = 0;         // the round in progress, or else the next one
   uint32_t begun_rounds_ = 0;  // by any node, as far as this one knows
   bool is_open_ = false;       // a round is in progress on this node
+  // When this node last opened a round; before the first round, when advance() was first called.
   std::optional<Instant> last_opened_;
   std::map<std::pair<uint32_t, uint32_t>, Gathered> gathered_;  // by round and chunk
   std::vector<Bytes> means_;    // by chunk: the latest message, until all workers have applied it

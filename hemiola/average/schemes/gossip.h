@@ -48,9 +48,9 @@ class Gossip final : public Strategy {
   // `replica_group` holds the copies of the model that this node's workers train.
   explicit Gossip(ReplicaGroup& replica_group);
 
-  // Whether the worker's latest changes must be copied into its values before stepped(), since it
-  // may train in separate memory. That is needed only for a step after which it proposes. It
-  // answers proposals with the values last copied.
+  // A worker may train in memory that is separate from its values. This says whether its latest
+  // changes must be copied into its values before stepped(). That is needed only for a step after
+  // which it proposes. It answers proposals with the values last copied.
   bool needs_values(WorkerId worker) const override;
   // Called when the worker has finished a step.
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
@@ -69,7 +69,7 @@ class Gossip final : public Strategy {
   // Whom the worker is waiting for, for log messages.
   std::string waits_for(WorkerId) const override { return "nobody"; }
   // How many exchanges change a worker's values during one step if all workers are equally fast. In
-  // H steps a worker proposes one exchange and, on average, accepts one.
+  // H steps (`rule.every`) a worker proposes one exchange and, on average, accepts one.
   double expected_delay() const override { return 2.0 / replica_group_.options().rule.every; }
 
   // A histogram over the steps of how many exchanges changed the worker's values while it computed.
@@ -93,6 +93,7 @@ class Gossip final : public Strategy {
     std::vector<float> last_change;
   };
 
+  // local() lists this node's workers in order.
   Member& member(WorkerId worker) {
     return members_[worker.value - replica_group_.local()[0].value];
   }

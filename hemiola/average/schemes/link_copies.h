@@ -41,13 +41,14 @@ struct LinkBasis {
   std::unique_ptr<const Codec> codec;
   std::span<const float> start;  // the initial public copy, which is the same for all workers
   Chunking chunking;
-  uint64_t seed = 1;
+  uint64_t seed = 1;  // for the codec's random choices
 
   std::vector<float> change, decoded;  // the d and q of the chunk that is being encoded
 };
 
-// A ReplicaGroup gives access to the job's workers and to this node's replicas. Returns nullptr if
-// the job uses no codec. REQUIRES: training has not begun.
+// Makes this node's LinkBasis from `replica_group`, which gives access to the job's workers and to
+// this node's replicas. Returns nullptr if the job uses no codec or has only one node.
+// REQUIRES: training has not begun.
 std::unique_ptr<LinkBasis> link_basis(ReplicaGroup& replica_group);
 
 // A valid chunk from a peer. With a codec, `floats` are the decoded difference, and `scale` and
@@ -102,7 +103,7 @@ class LinkCopies {
 
   LinkBasis* basis_;
   std::vector<Chunk> chunks_;
-  Random random_;
+  Random random_;  // for the codec's random choices
 };
 
 // The links from the workers of a node to all others. Values are encoded only between different

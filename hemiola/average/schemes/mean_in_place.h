@@ -1,7 +1,7 @@
 // Computes the exact mean of the *replicas* (copies of the model) of all workers of a job, where
-// each replica consists of arrays that belong to the user's training program (replicas/replica.h).
-// A replica's *rows* are these arrays, and its *values* are the same parameters as one flat vector
-// for the all-reduce.
+// each replica consists of arrays that belong to the user's training program. These arrays are
+// called the replica's *rows*. For the all-reduce, the same parameters are laid out as one flat
+// vector, the replica's *values*. replicas/replica.h describes both layouts.
 //
 // The program evaluates and saves the model in its own arrays, so the mean replaces the replicas,
 // and training continues from it. With one worker in a node, the all-reduce runs directly on that

@@ -48,6 +48,7 @@ class MeanRounds final : public Strategy {
   void state(StateFields& fields) override;
 
  private:
+  // local() lists this node's workers in order.
   uint32_t& steps(WorkerId worker) {
     return steps_[worker.value - replica_group_.local()[0].value];
   }
@@ -61,13 +62,13 @@ class MeanRounds final : public Strategy {
   void apply_outer_optimizer(std::span<float> change);
 
   std::unique_ptr<const Codec> codec_;  // nullptr: none
-  Reduction reduction_;
-  std::vector<uint32_t> steps_;   // steps since the last round, for each worker of this node
-  std::vector<WorkerId> due_;     // workers that wait for the round
-  std::vector<float> sum_;        // of the local workers' replicas, or of their changes
-  std::span<float> part_;         // this node's contribution to the current all-reduce
-  std::vector<float> reference_;  // the model after the last round, if changes are averaged
-  std::span<float> momentum_;     // of the outer optimiser
+  Reduction reduction_;                 // runs the all-reduce between the nodes
+  std::vector<uint32_t> steps_;         // steps since the last round, for each worker of this node
+  std::vector<WorkerId> due_;           // workers that wait for the round
+  std::vector<float> sum_;              // of the local workers' replicas, or of their changes
+  std::span<float> part_;               // this node's contribution to the current all-reduce
+  std::vector<float> reference_;        // the model after the last round, if changes are averaged
+  std::span<float> momentum_;           // of the outer optimiser
 };
 
 }  // namespace hemiola

@@ -60,7 +60,8 @@ class Merging final : public Strategy {
   bool has_merged() const override { return open_ == 0; }
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
   bool all_exchanges_complete() const override { return open_ == 0 && !wanted(); }
-  // Returns false: a node whose workers are idle need only tell node 0, and not every other node.
+  // Returns false: it is enough that a node tells node 0 when its workers are idle. It need not
+  // tell every other node.
   bool needs_idle_from_each_node() const override { return false; }
   // Whom the worker waits for, as a text such as "node 3".
   std::string waits_for(WorkerId worker) const override;
@@ -111,6 +112,8 @@ class Merging final : public Strategy {
   void plan_round();
   // Lets the worker continue with its next step.
   void release(WorkerId worker, Outbox& out);
+  // Begins a round if none is under way, a worker or another node is waiting for one, and each
+  // worker of this node is either waiting for it or idle.
   void try_round(Outbox& out);
   void begin_round(Outbox& out);
   // Builds the message for a chunk, and calls `write_slice` to fill in each slice.
@@ -129,13 +132,13 @@ class Merging final : public Strategy {
   void take_part(NodeId from, const ChunkHead& head, Bytes body, Outbox& out);
   void take_mean(const ChunkHead& head, const Bytes& body, Outbox& out);
 
-  MergeRule rule_;
+  MergeRule rule_;  // combines the nodes' changes to the same rows into one
   // The rows to merge in every round, in every second, in every fourth, and so on. The last list
   // has all rows.
   std::vector<List> lists_;
-  // The list of round kLast. Other rounds need a chunk for each node, because its arrival tells the
-  // node that the round has begun. Every node begins this round by itself, so a small model can be
-  // a single chunk, which one node merges.
+  // The list of round kLast. Other rounds need a chunk for each node, because a node learns that a
+  // round has begun when changes to its chunk arrive. Every node begins round kLast by itself, so a
+  // small model can be a single chunk, which one node merges.
   List last_;
   uint32_t round_ = kLast;  // the one that is under way, or the next
   uint32_t open_ = 0;       // its chunks that are not merged yet

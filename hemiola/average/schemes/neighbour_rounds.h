@@ -19,7 +19,9 @@
 // messages.
 //
 // The weights are the Metropolis weights of the whole graph. If an edge is not used, each end adds
-// its weight to the weight of its own replica, so every round preserves the mean of all replicas.
+// that edge's weight to the weight of its own replica, so every round preserves the mean of all
+// replicas.
+//
 // With a codec (lossy compression), workers on different nodes mix approximate copies of their
 // values, which both ends know (link_copies.h).
 //
@@ -83,7 +85,8 @@ class NeighbourRounds final : public Strategy {
   // next pass, which must end before it computes.
   bool all_exchanges_complete() const override;
   // The factor by which the update of the worker's last step is multiplied. It is 1, unless the
-  // option correct_participation is set: then it is 1 plus the rounds just missed, up to a limit.
+  // setting sync.participation is "corrected": then it is 1 plus the number of rounds just missed,
+  // up to a limit.
   float step_weight(WorkerId worker) const override;
   // Whom the worker waits for, as text for a warning: "worker 3".
   std::string waits_for(WorkerId worker) const override;
@@ -101,7 +104,8 @@ class NeighbourRounds final : public Strategy {
   static constexpr size_t kRecent = 8;  // how many rounds recent() keeps
 
   // An upper bound on how many rounds another worker can be ahead: every worker takes part in at
-  // least one round of each cycle, and at most two cycles have open rounds.
+  // least one round of each cycle, and at most two cycles have open rounds. It serves only to
+  // reject invalid messages, so it need not be tight.
   uint32_t furthest() const { return 4 * replica_group_.size() + 64; }
 
   // The messages received from a neighbour for one round.
@@ -137,16 +141,22 @@ class NeighbourRounds final : public Strategy {
     return members_[w.value - replica_group_.local()[0].value];
   }
 
+  // Whether the protocol allows the neighbour to send this kind of message for `round` now.
   bool is_valid(const Member& m, const Neighbour& from, Kind kind, uint32_t round) const;
   void record_message(Member& m, Neighbour& from, const PeerMessage& message, Outbox& out);
   ChunkExchange& exchange_of(Member& m, uint32_t round);
   // Takes the worker through as many rounds as the messages so far allow.
   void advance(Member& m, Outbox& out);
+  // Whether the worker can take part in its current round: it has finished a step, or it is idle
+  // and the round is closed or a neighbour takes part in it.
   bool becomes_ready(const Member& m) const;
+  // Marks the worker as ready. Under `backup_workers` it also sends `done` to its neighbours.
   void get_ready(Member& m, Outbox& out);
   // Closes the current round if the scheme allows that now.
   void ask_rule(Member& m, Outbox& out);
-  // Records that the rounds before `closed` are closed, and tells the other neighbours.
+  // Records that the rounds before `closed` are closed, and passes that on to the neighbours other
+  // than `heard_from`, unless the last of these rounds is the worker's current one and the worker
+  // is neither ready nor idle.
   void raise_closed(Member& m, uint32_t closed, WorkerId heard_from, Outbox& out);
   void skip_round(Member& m, Outbox& out);
   // Sends and mixes the chunks that it can. Returns true once all are mixed.

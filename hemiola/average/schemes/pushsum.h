@@ -19,8 +19,8 @@
 // take further steps meanwhile. Each chunk is split at the moment when it is sent, so it has a mass
 // of its own. A worker sends its pushes one after the other. The receiver answers the last chunk
 // with the push's acknowledgement, and each earlier chunk with the reply `chunk_taken`. Only a
-// fixed number of those earlier chunks, the *window*, may be unanswered on a link. Below, a
-// *message* is a whole push, which has arrived when its last chunk has.
+// fixed number of those earlier chunks, the *window*, may be unanswered on a link (from one worker
+// to another). Below, a *message* is a whole push, which has arrived when its last chunk has.
 //
 // Bounded delay. A worker begins step t + 1 only when it has all messages of the steps up to t - N,
 // so it never sends much more mass than it receives. A worker that has no work left in the pass
@@ -65,7 +65,8 @@ class PushSum final : public Strategy {
  public:
   explicit PushSum(ReplicaGroup& replica_group);
 
-  // Whether stepped(), which is called after each of a worker's steps, uses the worker's x.
+  // Whether stepped(), which is called after each of a worker's steps, uses the worker's x. It does
+  // if the job has more than one worker.
   bool needs_values(WorkerId) const override { return replica_group_.size() > 1; }
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
   void became_idle(WorkerId worker, Instant now, Outbox& out) override;
@@ -80,7 +81,7 @@ class PushSum final : public Strategy {
   std::span<const double> masses(WorkerId worker) const override { return member(worker).masses; }
   // Whom the worker waits for, as words for a message to the user.
   std::string waits_for(WorkerId worker) const override;
-  // How often other workers change a worker's values during one of its steps, on average.
+  // How many times other workers change a worker's values during one of its steps, on average.
   double expected_delay() const override { return expected_delay_; }
 
   // A histogram of how many steps a message was behind the worker that got it, which is at most N.
@@ -120,6 +121,7 @@ class PushSum final : public Strategy {
     bool has_open_push() const { return unsent.step < steps || !open.empty(); }
   };
 
+  // replica_group_.local() lists the workers of this node, which have consecutive ids.
   Member& member(WorkerId worker) {
     return members_[worker.value - replica_group_.local()[0].value];
   }
@@ -138,7 +140,8 @@ class PushSum final : public Strategy {
   bool may_send(const Member& m, WorkerId worker) const;
   void send_window(WorkerId worker, Outbox& out);
   // These three send the chunk Member::unsent: to all its receivers, to those that get it
-  // uncompressed, and to those that get it compressed. `part` is the fraction of x in one share.
+  // uncompressed, and to those that get it compressed. `part` is the fraction of x in one share,
+  // and `mass` is the same fraction of the chunk's mass.
   void send_shares(WorkerId worker, Outbox& out);
   void send_plain_shares(WorkerId worker, std::span<const WorkerId> to, float part, double mass,
                          Outbox& out);

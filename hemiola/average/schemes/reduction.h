@@ -74,8 +74,8 @@ class Reduction {
 
   // Called when no further round follows. Adds the residuals of a biased codec, which are the
   // errors that it has not sent yet, to `sum`, which is laid out like the values. The residual of a
-  // mean is multiplied by the sum of the weights; that of a part is added as it is. The messages of
-  // an incomplete round count as not sent. Returns false if there is no biased codec.
+  // mean is multiplied by weight(); that of a part is added as it is. The messages of an incomplete
+  // round count as not sent. Returns false if there is no biased codec.
   bool drain_residual(std::span<float> sum);
 
   uint32_t round() const { return round_; }  // the current one, or the next
@@ -85,23 +85,24 @@ class Reduction {
  private:
   struct Chunk {
     uint32_t owner = 0;
-    size_t from = 0, count = 0;
+    size_t from = 0, count = 0;             // its offset in the vector, and its length
     std::optional<ErrorFeedback> feedback;  // with a biased codec
-    CodecMemory memory;                     // the state of an unbiased codec
+    CodecMemory memory;                     // what an unbiased codec keeps between rounds
   };
   // The parts received so far of a chunk that this node adds up.
   struct Gathered {
     std::vector<Bytes> parts;  // by node
-    uint32_t present = 0;
+    uint32_t present = 0;      // how many nodes have contributed, including this one
   };
   using Round = std::map<uint32_t, Gathered>;  // by chunk
-  // The chunks of one owner.
+  // The chunks of one owner, as a range of indices in chunks_.
   struct Block {
     uint32_t first = 0, end = 0;
     uint32_t next = 0;  // the first whose part has not been sent
   };
 
   bool adds_up(const Chunk& chunk) const { return is_short_ || chunk.owner == place_.self.value; }
+  // `head` is the header of a message: its lane, round, chunk and weight.
   Bytes make_message(const ChunkHead& head, std::span<const float> floats);
   // Checks the size and the weight of a message for this chunk.
   bool fits(const Chunk& chunk, const Bytes& body, double weight) const;
@@ -132,7 +133,7 @@ class Reduction {
   std::map<uint32_t, Round> rounds_;  // begun by any node
   uint32_t round_ = 0;
   bool busy_ = false;
-  bool combines_means_ = false;
+  bool combines_means_ = false;  // set by combine_means_exactly()
   std::span<float> values_;
   double own_weight_ = 0;
   double weight_ = 0;

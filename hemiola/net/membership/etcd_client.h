@@ -24,6 +24,7 @@ namespace hemiola::net {
 // another may cancel a call by setting the flag `ended` that was passed to the constructor.
 class EtcdClient {
  public:
+  // `access` has the addresses of the members (the endpoints) and the paths of the files for TLS.
   // Throws Error if the endpoints are not a list of addresses.
   EtcdClient(const EtcdAccess& access, const std::atomic<bool>* ended);
   ~EtcdClient();
@@ -38,7 +39,7 @@ class EtcdClient {
   // Creates a lease and returns its id. etcd deletes keys with this lease when nobody has renewed
   // the lease for the time `lasts`.
   std::optional<int64_t> lease(std::chrono::seconds lasts);
-  bool renew(int64_t lease);
+  bool renew(int64_t lease);  // false if the lease has expired or no member has answered
 
   const std::string& why() const { return why_; }
   // After a call has failed: whether every attempt failed because the client or the etcd member

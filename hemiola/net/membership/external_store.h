@@ -37,7 +37,7 @@ namespace hemiola::net {
 
 // Where the store is, and how this process identifies itself to it.
 struct ExternalStorePlace {
-  EtcdAccess etcd;
+  EtcdAccess etcd;          // the endpoints (URLs) of etcd, and the paths of the TLS files
   std::string folder;       // used if `etcd` has no endpoints
   MembershipSigner signer;  // signs the values, and also provides the name of the key
   uint64_t instance = 0;    // distinguishes the successive processes of one node

@@ -46,7 +46,7 @@ class MembershipServer {
  private:
   struct Client {
     Fd fd;
-    MembershipFrameReader reader;
+    MembershipFrameReader reader;  // splits the received bytes into proposals
   };
 
   Fd listener_;

@@ -12,10 +12,10 @@
 // numbers and etcd never repeats a pair, so a value is authentic only as the one write for which it
 // was signed. A folder gives less protection against old values (folder_key.h).
 //
-// Whoever reads the key's name or a value can test guesses of the secret against it. Both are
-// therefore derived from the secret with PBKDF2, which is deliberately slow. A guess then costs far
-// more than a guess against an intercepted handshake, the exchange in which two nodes authenticate
-// their connection (net/handshake.h).
+// Whoever reads the key's name or a value can test guesses of the secret against it. The name and
+// the HMACs are therefore computed from the secret by way of PBKDF2, which is deliberately slow. A
+// guess then costs far more than a guess against an intercepted handshake, the exchange in which
+// two nodes authenticate their connection (net/handshake.h).
 #pragma once
 
 #include <array>

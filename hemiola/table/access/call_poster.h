@@ -42,7 +42,8 @@ class CallPoster {
   // Posts fetches (requests for rows) from different tables as one call, and waits for it.
   void fetch(std::span<FetchCall* const> calls, Clock clock);
 
-  // Waits for the call, and adds the waiting time to the field `kind` of this table's statistics.
+  // Waits for the call, and adds the time for which the worker was blocked to the field `kind` of
+  // the statistics of `table`.
   void wait(TableCall& call, TableId table, Duration TableStats::*kind);
   // Returns when this node's cached copies of other nodes' rows contain this worker's pushes.
   void wait_for_pushes();
@@ -50,10 +51,11 @@ class CallPoster {
   void wait_for_flushes();
 
  private:
-  // Returns a free call object from `calls`. It waits if `most` of them are in flight.
+  // Returns a free call object from `calls`. It waits if `most` of them are in flight, and adds the
+  // time that this takes to the statistics of `table`.
   template <class C>
   C& next(std::deque<std::unique_ptr<C>>& calls, size_t most, TableId table);
-  // Adds what a completed flush has sent to the statistics.
+  // Adds the numbers of rows and bytes that a completed flush has sent to the statistics.
   void count_sent(FlushCall& call);
 
   TableSet& tables_;

@@ -13,11 +13,13 @@ namespace hemiola::table {
 class RotatedAccess final : public TableAccess {
  public:
   // `table` is the node's state of the table, and `calls` posts requests to the event loop.
+  // `stats` counts the accesses to partitions that were here, and to those that had to be fetched.
   RotatedAccess(NodeTable& table, CallPoster& calls, TableStats& stats);
 
-  // Waits until the partitions are on this node, and copies them to `out`. It returns nullptr,
-  // which means that no request is left for the caller to wait for. `time`, here and below, has the
-  // number of steps that the worker has completed. `kind` is ignored.
+  // Waits until the partitions are on this node, and copies them into the array that `out`
+  // describes. It returns nullptr, which means that no request is left for the caller to wait for.
+  // `time`, here and below, has the number of steps that the worker has completed. `kind` is
+  // ignored.
   FetchCall* begin_pull(ReadTime time, ReadKind kind, std::span<const Key> keys,
                         RowTargets out) override;
   FetchCall* continue_pull() override { return nullptr; }
@@ -46,9 +48,9 @@ class RotatedAccess final : public TableAccess {
   NodeTable& table_;
   CallPoster& calls_;
   TableStats& stats_;
-  FetchCall fetch_;
+  FetchCall fetch_;  // the request to the event loop for partitions
   bool holds_rows_ = false;
-  std::vector<float*> pointers_;
+  std::vector<float*> pointers_;  // to the partitions of the current pull or push
 };
 
 }  // namespace hemiola::table

@@ -1,6 +1,6 @@
 // A worker's access to a distributed parameter table whose rows are cached one by one
-// (row_service.h), and not moved between nodes in whole groups. Rows are addressed by keys, and
-// each is stored by one node, its owner.
+// (row_service.h). Tables whose rows move between nodes in whole groups use another class. Rows are
+// addressed by keys, and each is stored by one node, its owner.
 //
 // The worker looks for each row in the partitions (groups of rows) that its node owns, and then in
 // the node's cache. It asks the node's event loop to fetch only the remaining rows. The worker also
@@ -19,18 +19,19 @@ namespace hemiola::table {
 class RowAccess final : public TableAccess {
  public:
   // `tables` is the node's state of all tables and `table` that of this one. `calls` posts requests
-  // to the event loop.
+  // to the event loop. `stats` counts the accesses to local and remote rows.
   RowAccess(TableSet& tables, NodeTable& table, CallPoster& calls, TableStats& stats);
   ~RowAccess() override;
 
-  // A *pull* copies rows into `out`. These return nullptr when it is complete, and otherwise a
-  // request that the event loop must serve before continue_pull() is called. `kind` says whether
-  // the node may subscribe to later changes of the rows.
+  // A *pull* copies rows into the array that `out` describes. These return nullptr when it is
+  // complete, and otherwise a request that the event loop must serve before continue_pull() is
+  // called. `kind` says whether the node may subscribe to later changes of the rows.
   FetchCall* begin_pull(ReadTime time, ReadKind kind, std::span<const Key> keys,
                         RowTargets out) override;
   FetchCall* continue_pull() override;
-  // A push waits only in prepare_push(). push() then takes the same keys, with the learning rate in
-  // `step`. If reports_pushes() is true, it leaves in `report` what the event loop has to do.
+  // A push waits only in prepare_push(), which obtains any rows that it needs on this node. push()
+  // then takes the same keys, with the learning rate in `step`. If reports_pushes() is true, it
+  // leaves in `report` what the event loop has to do.
   void prepare_push(ReadTime time, std::span<const Key> keys) override;
   void push(std::span<const Key> keys, std::span<const float> updates, OptimizerStep step,
             TablePush* report) override;
@@ -44,6 +45,8 @@ class RowAccess final : public TableAccess {
   // The worker will use `keys` soon. Returns those that the event loop must know about, for example
   // to prefetch their rows.
   std::vector<Key> keys_to_announce(std::span<const Key> keys) override;
+  // Ends the use of the pointers from rows(), and moves the list of those rows into `uses`, which
+  // must be empty.
   void give_up_rows(RowUses& uses) override { std::swap(uses, uses_); }
   bool holds_rows() const override {
     return !uses_.owned.empty() || !uses_.written.empty() || !uses_.read.empty();
@@ -66,6 +69,8 @@ class RowAccess final : public TableAccess {
   // Looks the keys up among this node's own rows, and fills own_. With `creates` it may create
   // missing rows.
   void find_own(std::span<const Key> keys, bool creates);
+  // Fills remote_keys_ and remote_positions_, and lists in `fetch_` the own rows that are leased
+  // out (see missing_rows()).
   void list_remote_keys(ReadTime time, std::span<const Key> keys);
   // Calls use(position, slot) for each remote key with a fresh copy, where `slot` is the copy's
   // index in the cache. Lists the others in `fetch_`.

@@ -35,10 +35,11 @@ class TableAccess {
   virtual FetchCall* begin_pull(ReadTime time, ReadKind kind, std::span<const Key> keys,
                                 RowTargets out) = 0;
   virtual FetchCall* continue_pull() = 0;
-  // A push waits only in prepare_push(), which changes nothing. push() then takes the same keys,
-  // and leaves in `report` what the event loop has to do. `report` is nullptr unless
-  // reports_pushes(), which says whether pushes to this table need the event loop at all. `step`
-  // has the current learning rate for the table's optimizer.
+  // A push waits only in prepare_push(), which obtains any rows that the push needs on this node,
+  // and changes no values. push() then takes the same keys, and lists in `report`, for the event
+  // loop, the updates for other nodes and the rows of this node that it has changed. `report` is
+  // nullptr unless reports_pushes(), which says whether pushes to this table need the event loop at
+  // all. `step` has the current learning rate for the table's optimizer.
   virtual void prepare_push(ReadTime time, std::span<const Key> keys) = 0;
   virtual void push(std::span<const Key> keys, std::span<const float> updates, OptimizerStep step,
                     TablePush* report) = 0;
@@ -53,7 +54,7 @@ class TableAccess {
   // know about, for example to prefetch them.
   virtual std::vector<Key> keys_to_announce(std::span<const Key> keys) = 0;
   // Ends the worker's use of the pointers from rows(), and moves the list of these rows into
-  // `uses`, which must be empty.
+  // `uses`, which must be empty. From it the event loop learns which rows may have changed.
   virtual void give_up_rows(RowUses& uses) = 0;
   // Whether give_up_rows() has any rows to list.
   virtual bool holds_rows() const = 0;

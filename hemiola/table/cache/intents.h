@@ -1,10 +1,10 @@
 // Intents: the rows of parameters that the workers of a node have announced they will use, and
 // when.
 //
-// Fetching a row too late makes a worker wait. Fetching it too early takes it away from other nodes
-// that still use it, or makes the node that stores it send updates for a cached copy that nobody
-// reads yet. Workers may therefore announce rows as early as they like, and the class Intents
-// decides when to act.
+// Fetching a row too late makes a worker wait. Fetching it too early moves it to this node while
+// other nodes still use it, or makes the node that stores it send updates for a cached copy that
+// nobody reads yet. Workers may therefore announce rows as early as they like, and the class
+// Intents decides when to act.
 //
 // Time is measured by the worker's clock, the number of steps that it has completed. An intent is
 // *active*, which means that its rows are fetched and kept, from shortly before its first clock

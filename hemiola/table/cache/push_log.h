@@ -69,15 +69,16 @@ class PushLog {
     size_t bytes = 0;
   };
   struct Owner {
+    // The pushes that were sent to this owner and that it has not yet reported safe.
     std::deque<Sent> not_safe;
     size_t received = 0;  // how many of `not_safe` the owner has received
-    size_t bytes = 0;
+    size_t bytes = 0;     // the total size of `not_safe`
   };
 
   std::deque<Push> pushes_;
   uint64_t first_ = 1;  // the number of pushes_.front()
   uint64_t first_not_received_ = 1;
-  std::vector<Owner> owners_;
+  std::vector<Owner> owners_;  // by node
   size_t bytes_ = 0;
 };
 

@@ -1,6 +1,6 @@
 // A node's cached copies of rows (vectors of parameters) that other nodes own. All workers of the
-// node share this cache, unless strict BSP gives each worker its own. Each copy has an *entry* with
-// its metadata, and an index maps the keys of rows to entries.
+// node share this cache, except in bitwise reproducible training ("bsp strict"), where each has its
+// own. Each copy has an *entry* with its metadata, and an index maps the keys of rows to entries.
 //
 // A copy has a *value*, which workers read and change in place, and usually a *base*: the value
 // that its owner knows, or will know when our pushes (messages with updates) have arrived. The
@@ -38,8 +38,8 @@ struct alignas(16) CacheEntry {
   };
 
   Key key;
-  // Where the PushLog has this node's last update of the row, if one was pushed since the entry was
-  // made.
+  // Where the log of sent pushes (PushLog) has this node's last update of the row, if one was
+  // pushed since the entry was made.
   RecordRef last_push;
   // When CacheEvictor next checks whether to drop the copy. Time is measured by adding up the steps
   // of the workers that use this cache.
@@ -137,8 +137,8 @@ class RowCache {
   const uint32_t shift_, mask_;  // split a slot into a chunk and a position in it
   mutable std::shared_mutex mutex_;
   KeyIndex index_;
-  ChunkPool pool_;
-  std::vector<std::byte*> chunks_;
+  ChunkPool pool_;                  // allocates the chunks
+  std::vector<std::byte*> chunks_;  // pieces of memory, each with 2^shift_ slots
   uint32_t slots_ = 0;
   std::vector<uint32_t> free_slots_;
   std::vector<Clock> rounds_;  // by owner: the `complete` of its last round of refreshes

@@ -24,9 +24,11 @@ namespace hemiola::table {
 class RowFetcher {
  public:
   // `context` has what all tables of this node share, such as the outgoing messages. `sender` keeps
-  // this node's pushes, and `evictor` removes rows from the cache. `wanted` and `intents` say which
-  // rows this node's workers will need. `cache_number` is 0, except in a table that must be bitwise
-  // reproducible, where each worker has a cache of its own.
+  // this node's pushes, and `evictor` removes rows from the cache. `wanted` says which rows this
+  // node's workers use most. `intents` decides how early to prefetch, and is told how long pulls
+  // take. `table` is this node's state of the table, including its caches. `cache_number` selects
+  // one. It is 0, except in a table that must be bitwise reproducible, where each worker has a
+  // cache of its own.
   RowFetcher(Context& context, NodeTable& table, uint32_t cache_number, UpdateSender& sender,
              CacheEvictor& evictor, const WantedRows& wanted, Intents& intents);
 
@@ -36,7 +38,7 @@ class RowFetcher {
   void fetch(FetchCall& call);
   // Requests other nodes' rows that will be used during the next `clocks` clocks. `mode` says
   // whether the owner keeps the copies fresh by sending their changes, which is called a
-  // *subscription*. If it does not, they will contain all updates of clocks below `needed`. The
+  // *subscription*. Without one, the copies will contain all updates of clocks below `needed`. The
   // function stops early if too much of the cache is reserved for rows that have not arrived yet.
   void prefetch(std::span<const Key> keys, CopyMode mode, Clock needed, int64_t clocks);
   // Called when a worker has ended a step. Gives the owners that keep copies fresh a *credit*: the
@@ -68,7 +70,7 @@ class RowFetcher {
   void request(uint32_t slot, CopyMode mode, Clock needed);
   void send_pull(NodeId owner, Clock needed);
   void send_pulls(Clock needed);
-  // Stores a row that has arrived, with this node's missing pushes applied to it again.
+  // Stores a row that has arrived, and applies those of this node's pushes that it lacks.
   void install(uint32_t slot, const RowsHead& head, const float* row);
   // Copies the row into the slot, and keeps the local changes that have not been sent yet.
   void set_values(uint32_t slot, const float* row);

@@ -9,9 +9,10 @@
 //   *lease*, the right to change it without telling the owner, the changes wait until the lease
 //   ends or write_back() is called.
 // - A worker passes them explicitly with Client::push(). They are applied to the cached copy, if
-//   there is one, and normally sent at once. They count as changes in place if the copy is leased.
-//   The same holds for any cached copy if the table uses lossy compression or moves or replicates
-//   its rows, provided that it applies updates by plain addition (RowFormat::adds()).
+//   there is one, and normally sent at once. An update of a cached copy counts as a change in place
+//   in two cases. One is that the copy is leased. The other is that the table applies updates by
+//   plain addition (RowFormat::adds()) and also does one of the following: it uses lossy
+//   compression, moves rows between nodes, or replicates rows.
 //
 // Every push is numbered and kept in a log. A row that arrives from its owner may lack this node's
 // latest pushes, so each copy lists the logged updates of its row, and the missing ones are applied
@@ -89,7 +90,8 @@ class UpdateSender {
   // added to the copy's base.
   void send_coded_delta(uint32_t slot);
   // Adds a record for row `key` to the owner's draft, and returns where its values are to be
-  // written. `copy` is nullptr if the row is not cached.
+  // written. `kind` says how the owner applies them, for example as a difference or as a gradient.
+  // `copy` is nullptr if the row is not cached.
   std::byte* add_record(NodeId owner, UpdateKind kind, Key key, CacheEntry* copy);
   void close(NodeId owner);  // sends the draft for this owner
 

@@ -19,6 +19,8 @@ namespace hemiola::table {
 class WantedRows {
  public:
   // `policy` says how the table is cached. At most half of the `cache_capacity` rows may be hot.
+  // `placement.hot` is the number of hot rows, or a special value for all rows or for those that
+  // are used far more often than the others.
   WantedRows(const CachePolicy& policy, const Placement& placement, size_t cache_capacity)
       : shares_(policy.shares_wanted_rows()) {
     if (policy.has_hot_rows()) hot_rows.emplace(placement.hot, cache_capacity / 2);
@@ -48,7 +50,7 @@ class WantedRows {
   std::optional<HotRows> hot_rows;  // empty unless the placement keeps copies of hot rows
 
  private:
-  // Whether an intent is enough to keep the row when another node wants it too.
+  // Whether an intent is enough for must_share(); otherwise the row must be hot.
   const bool shares_;
   KeyIndex intents_;  // how many active intents name each key
 };

@@ -28,7 +28,7 @@ enum class Sabotage : uint8_t {
   none,
   // Copies and updates:
   refresh_overwrites,  // a row from its owner overwrites the unsent changes of its copy
-  replay_skipped,      // a node does not reapply its pushes in flight to a row from the owner
+  replay_skipped,      // on receiving a row, a node does not reapply its pushes in flight
   bound_off_by_one,    // a read accepts a copy that is one step too old
   applied_twice,       // some pushes are applied twice
   acked_but_lost,      // some pushes are acknowledged but not applied
@@ -38,7 +38,7 @@ enum class Sabotage : uint8_t {
   recall_skipped,    // the owner serves a leased row, and leases it again, without recalling it
   write_back_lost,   // a holder gives up a row without sending its changes
   write_back_twice,  // a holder sends the changes of a recalled row twice
-  never_released,    // copies that the owner keeps fresh stay cached when no longer needed
+  never_released,    // copies that the owner refreshes unasked stay cached when not needed
   // Recovery (a push is safe when the backups contain it):
   backup_skipped,        // pushes are reported safe without being sent to the backup
   resent_push_repeated,  // a partition applies resent pushes that it already contains
@@ -50,8 +50,8 @@ enum class Sabotage : uint8_t {
 
 // Keeps a sparse table, in which every 64-bit number is a key, from storing a row for every key
 // that it has ever seen. The rows of such a table end with one more float, the *growth column*,
-// which tracks how many more pushes a row needs to be created, or a step since which it has had no
-// update (store/row_format.h).
+// which holds either the number of pushes that a row still needs to be created, or the number of a
+// training step. The row has had no update since that step (store/row_format.h).
 struct GrowthLimits {
   // The largest admit_after. Push counts up to it stay exact when rows are compressed to bf16.
   static constexpr uint32_t kMostPushesToAdmit = 255;
@@ -83,8 +83,8 @@ struct TableOptions {
   // together. Without a staleness bound (async) it is also the least time between two refreshes of
   // cached copies, unless the placement is "static". Under that placement rows never move, and a
   // node caches only those that it uses. Keep this time short: nodes that change a frequently used
-  // row without seeing each other's changes all correct the same error, and together move the row
-  // too far.
+  // row without seeing each other's changes all correct the same error of the model, and together
+  // move the row too far.
   Duration pace = milliseconds(10);
   // After a change of the membership (the set of nodes), workers wait until a table of up to this
   // many bytes is spread evenly over the nodes and backed up. The partitions of a larger table are
@@ -118,13 +118,15 @@ struct TableOptions {
       f(Key{rotated->partitions.first + k}, std::span(row, length));
     }
   }
+  // Writes the initial values of row `key` of this table to `row`.
   void initialise(Key key, float* row) const {
     each_in(key, row, [&](Key k, std::span<float> one) { initialise_row(model(), k, one); });
   }
 };
 
 // Returns the rotated tables that hold the model's table `whole`, one for each element of `ranges`.
-// Row r of a range is in row r % count of its table, at offset (r / count) * row_length.
+// If a range is divided into `count` partitions, its row r is in row r % count of its table, at
+// offset (r / count) * row_length.
 // Throws Error unless the ranges cover each row of `whole` once.
 std::vector<TableOptions> in_partitions(const TableOptions& whole,
                                         const std::vector<RowPartitions>& ranges);

@@ -6,7 +6,7 @@
 // A sender's pushes arrive in the order of their numbers, so one number for each sender says which
 // of them the rows contain. After the set of nodes has changed, senders resend what was not safe,
 // and each partition (group of rows) skips the pushes that it contains already. For that, it keeps
-// such a number for each sender too (CopyState::watermarks).
+// such a number for each sender too, in its `state.watermarks`.
 //
 // A strict (bitwise reproducible) table holds pushes back until all workers have finished the step
 // (also called the *clock*) that made them, and then applies them in the order of their workers, so
@@ -29,8 +29,8 @@ class PushApplier {
 
   // `context` has what all tables of this node share, such as the outgoing messages, and `table` is
   // this node's state of the table. `finders` look up rows by their keys; there is one for each
-  // node, including those that are leaving the job. `on_change` is told which rows a push has
-  // changed, and which node has sent it (`author`).
+  // sending node, including those that are leaving the job. `on_change` is told which rows a push
+  // has changed, and which node has sent it (`author`).
   PushApplier(Context& context, NodeTable& table, std::vector<RowFinder>& finders,
               OnChange on_change);
 
@@ -44,7 +44,7 @@ class PushApplier {
 
   // By node, the number of its last push that the rows contain.
   const std::vector<uint64_t>& applied() const { return applied_; }
-  // By node: its pushes up to this number have become safe.
+  // Reports that the pushes of each node n up to the number safe[n] have become safe.
   void set_safe(const std::vector<uint64_t>& safe);
   // Sends the acknowledgements that are urgent, or that can join another message to the same node.
   void poll();
@@ -63,6 +63,7 @@ class PushApplier {
     bool is_urgent = false;  // the sender may be waiting for that acknowledgement
   };
 
+  // Returns false if the push is malformed, or has a row of a partition that is not owned here.
   bool apply(const Push& push);
   // Returns the rows of the push, and creates those that are missing. A table may be configured to
   // create a row only after several pushes to its key, and until then the row stays missing.

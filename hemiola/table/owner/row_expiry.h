@@ -23,7 +23,8 @@ struct ExpiryCheck {
 };
 
 // Dates the rows that were updated since the last check, and lists the rows that have expired.
-// `step` is the number of steps that the job has taken so far.
+// `step` is the number of steps that the job has taken so far. `options` are the table's settings,
+// which include expire_after.
 // REQUIRES: `step` is above 0, and nobody reads or updates the rows during the call.
 ExpiryCheck check_expiry(Partition& partition, const TableOptions& options, uint64_t step);
 

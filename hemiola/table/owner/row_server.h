@@ -33,8 +33,8 @@ namespace hemiola::table {
 
 class RowServer {
  public:
-  // `context` has the current time and the outgoing messages, and `table` is this node's part of
-  // the table. `applied[n]` is the sequence number of the last push of node n that the rows
+  // `context` has the current time and the outgoing messages, and `table` has the rows that
+  // this node stores. `applied[n]` is the sequence number of the last push of node n that the rows
   // contain. `finders[n]` looks up the rows for the keys in node n's requests.
   RowServer(Context& context, NodeTable& table, const WantedRows& wanted,
             const std::vector<uint64_t>& applied, std::vector<RowFinder>& finders);
@@ -48,7 +48,7 @@ class RowServer {
   void on_credit(NodeId from);
 
   // A row has changed, by a push of `author` or by this node's workers. If other nodes subscribe to
-  // it (kInDirectory), this notes that their copies need a refresh.
+  // it, which the flag kInDirectory shows, this notes that their copies need a refresh.
   void note_change(const OwnedRow& row, NodeId author) {
     if (!row.has(OwnedRow::kInDirectory)) return;
     directory_.mark_stale(directory_.find(table_.store->key_of(row)), author);
@@ -74,7 +74,7 @@ class RowServer {
  private:
   struct Pull {
     NodeId from;
-    PullHead head;
+    PullHead head;  // the request's id, the clock that it needs, and the kind of copy it asks for
     std::vector<Key> keys;
   };
   // Somebody who waits for the end of a lease: another node, or a worker of this one.
@@ -119,7 +119,7 @@ class RowServer {
   std::vector<Subscriber> subscribers_;  // by node
   bool rounds_may_be_due_ = false;
 
-  // What send_collected() will send, in this order.
+  // send_collected() sends the contents of the next three members, in this order.
   std::map<std::pair<NodeId, CopyMode>, std::vector<Outgoing>> answers_;
   KeyLists grants_;   // by node: the rows whose leases it gets
   KeyLists recalls_;  // by node: the rows whose leases it must give up

@@ -23,8 +23,8 @@ class Handover {
   // Serialises this node's inventory for `table`, to be sent to all nodes.
   static void write_inventory(const NodeTable& table, Writer& writer);
 
-  // `context` is the state that the components of this node's tables share, and `table` is this
-  // node's part of one table.
+  // `context` gives this node's rank, the current time and the means to send messages, and `table`
+  // is this node's part of one table.
   Handover(Context& context, NodeTable& table) : context_(context), table_(table) {}
 
   // Computes the plan from the inventories of all nodes, and sets NodeTable::owners. Returns false
@@ -32,8 +32,9 @@ class Handover {
   bool plan(std::span<const Bytes> inventories);
   const OwnershipPlan& planned() const { return plan_; }
 
-  // Does some of the work, and returns true if none is left. `lost_rows` supplies the partitions of
-  // which no node has a copy.
+  // Carries out the plan for the next partitions, and returns true once it has dealt with all of
+  // them. It returns false when it has to wait, or to let the node handle other events. `lost_rows`
+  // supplies the partitions of which no node has a copy.
   bool proceed(LostRows& lost_rows);
   // Handles a `handover` message, in which another node sends the rows of a partition. Messages
   // travel in batches, and each is called a *section* of its batch (frames.h). Returns false if the

@@ -6,9 +6,9 @@
 // the nodes with which the job began. Rendezvous hashing reassigns the partitions of a node that
 // has gone, and gives a fair share to nodes that have joined.
 //
-// Backups go to the next node in a ring, so two nodes may fail at once unless they are neighbours.
-// The code that chooses which nodes to remove from the job after network failures relies on this
-// arrangement (cluster/survivors.h).
+// The nodes form a ring in the order of the membership. Backups go to the next node in that ring,
+// so two nodes may fail at once unless they are neighbours in it. The code that chooses which nodes
+// to remove from the job after network failures relies on this arrangement (cluster/survivors.h).
 #pragma once
 
 #include <cstdint>

@@ -21,9 +21,9 @@ class LostRows {
   // gives access to the checkpoints, and may be nullptr.
   LostRows(Context& context, RowSource* source) : context_(context), source_(source) {}
 
-  // The number of the newest checkpoint that this node knows; 0 if there is none.
+  // The number of the newest checkpoint that this node has; 0 if there is none.
   uint32_t newest_source() const { return source_ ? source_->newest() : 0; }
-  // All nodes must use the same source: the newest that any of them knows.
+  // All nodes must use the same source: the newest that any of them has.
   void choose_source(uint32_t number) { chosen_ = number; }
   // Does a limited part of the work of opening the source. If it returns false, it has scheduled
   // another event of the node's event loop, in which the caller must call it again.
@@ -32,8 +32,9 @@ class LostRows {
   RowSource* source();
 
   // `rows` says how many rows of the table came from backups, from the checkpoint and from initial
-  // values. This adds them to the total that finish() warns about, and to the one that the node
-  // reports when it is ready to train again (TableSet::unreported_recovery).
+  // values. This adds them to the total that finish() warns about, and to the total in
+  // TableSet::unreported_recovery. The node reports the latter to the node that coordinates the job
+  // when it is ready to train again.
   void count(TableId table, const RowsRecovered& rows);
   // Closes the source, and logs a warning for each table that has lost rows.
   void finish();

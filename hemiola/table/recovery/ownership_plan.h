@@ -6,8 +6,9 @@
 //
 // The newest copy of a partition is its *source*. A partition goes to its *home*, the node that
 // owns it when the load is balanced (layout.h), if that is quick: because the table is small, or
-// the home has a copy that lacks only the last changes. Otherwise it stays where it is, so workers
-// need not wait, and it is copied to its home while they train.
+// the home has a copy that lacks only the last changes. Otherwise it goes to a remaining node that
+// has the source or such a copy, if there is one, so that workers need not wait. It is then copied
+// to its home while they train.
 #pragma once
 
 #include <optional>

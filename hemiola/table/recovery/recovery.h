@@ -53,10 +53,11 @@ class Recovery {
   std::vector<std::vector<Bytes>> inventories_;  // by table and node
   // The number of nodes whose inventory has not arrived yet.
   uint32_t inventories_missing_;
-  // The number of the newest checkpoint that any node has reported. Lost rows are reloaded from it.
+  // The number of the newest checkpoint that any node has reported with its inventory. Lost rows
+  // are reloaded from it.
   uint32_t newest_source_ = 0;
   bool planned_ = false;
-  size_t services_done_ = 0;  // the tables whose partitions this node has finished handing over
+  size_t services_done_ = 0;  // the number of tables whose handover this node has finished
   // The number of nodes that have not yet announced the end of their handover.
   uint32_t nodes_handing_over_;
   std::deque<ReceivedSection> handovers_;  // partitions that arrived before the plan was made

@@ -51,7 +51,7 @@ class Replicator {
   // Begins to send. REQUIRES: `applied` is accurate for all owned partitions.
   void start() { started_ = true; }
 
-  // Marks a row as changed, so that the next sweep sends it.
+  // Marks a row that this node owns as changed, so that the next sweep sends it.
   void note_change(const OwnedRow& row) {
     if (copies_[row.partition].followers.empty() || row.has(OwnedRow::kChanged)) return;
     row.set(OwnedRow::kChanged, true);
@@ -84,8 +84,8 @@ class Replicator {
   // Sends the sweeps and repairs that are due.
   void poll();
   // Call this when the set of nodes has changed, which ends a *generation*. For the recovery that
-  // follows, it records in each partition's CopyState which pushes the partition contains, and what
-  // its followers may lack. REQUIRES: set_copies() was called.
+  // follows, it records with each partition, in its CopyState, which pushes the partition contains,
+  // and what its followers may lack. REQUIRES: set_copies() was called.
   void end_generation();
 
  private:
@@ -143,7 +143,8 @@ class Replicator {
   std::deque<Batch> batches_;  // in flight
   uint64_t last_batch_ = 0;
   size_t bytes_in_flight_ = 0;
-  std::map<NodeId, Writer*> open_sections_;  // of the batch that is being written
+  // By receiver: the `backup` section to which the current batch appends its snapshots.
+  std::map<NodeId, Writer*> open_sections_;
   // By node: the partitions whose copies it should drop.
   std::map<NodeId, std::vector<uint32_t>> drops_;
 };

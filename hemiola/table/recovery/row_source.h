@@ -11,9 +11,9 @@
 namespace hemiola {
 
 // A table is a matrix of parameters, and a key identifies one of its rows. This interface always
-// uses the table ids and keys that the model has declared. That holds even where Hemiola stores a
-// table differently: as several internal tables, in which one row holds a whole partition
-// (TableSet::model_table_of).
+// uses the table ids and keys that the model has declared. Internally, Hemiola may store a table as
+// several tables in which one row holds a whole partition, but their ids and keys never appear
+// here. TableSet::model_table_of() converts such an internal id to the model's.
 class RowSource {
  public:
   using Visit = std::function<void(Key, std::span<const float> row)>;

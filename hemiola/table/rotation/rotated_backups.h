@@ -74,7 +74,7 @@ class RotatedBackups {
 
   Context& context_;
   NodeTable& table_;
-  // False if rows have no backups, or if this node is leaving the job.
+  // False if the job stores each row on only one node, or if this node is leaving the job.
   const bool enabled_;
   std::vector<uint64_t> needed_;  // by partition: the first version with this node's last change
   std::vector<uint64_t> sent_;    // by partition: the last version that was sent to the backup node

@@ -17,7 +17,7 @@ using PartitionBuffer = std::shared_ptr<Arena<float>>;
 
 struct RotatedPartition {
   bool owned = false;      // this node is the owner
-  bool was_owned = false;  // it was the owner when the membership last changed
+  bool was_owned = false;  // it was the owner just before the membership last changed
   // Counts the snapshots of the partition, which its owner takes to move it or to back it up. If
   // this node owns the partition, this is the number of the latest snapshot. Otherwise it is the
   // number of the one in `retained`.
@@ -32,9 +32,9 @@ struct RotatedPartition {
   PartitionBuffer working;
   PartitionBuffer base;
 
-  // `retains` says that this node keeps a snapshot, because it has sent the partition away or is
-  // its backup. `retained` is the newest snapshot that it has seen. It is null if the snapshot
-  // consists of the table's initial values, which need no buffer.
+  // `retains` says that this node keeps a snapshot, because it has sent the partition away or
+  // keeps its backup. `retained` is the newest snapshot that it has seen. It is null if the
+  // snapshot consists of the table's initial values, which need no buffer.
   bool retains = false;
   PartitionBuffer retained;
   // If the job keeps no backups: the unique id of the process to which this node has sent the

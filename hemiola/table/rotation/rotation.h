@@ -12,7 +12,7 @@
 // In a large job the workers take turns without the scheduler: a worker sends a *reservation* for a
 // partition, and is *granted* it when no other worker uses it (reservations.h).
 //
-// If a partition leaves while workers still write to it, they continue on a local copy. Their
+// If a partition moves away while workers still write to it, they continue on a local copy. Their
 // further changes are the *residue*. The node fetches the partition again and adds the residue to
 // it, and only then do other nodes learn that these workers' steps have ended. So a request for a
 // partition never waits for the owner's workers to end their steps.
@@ -47,11 +47,13 @@ class Rotation final : public TableService {
   // Recovery after a change of the set of nodes, in this order. Each node lists the copies that it
   // has (its *inventory*), plan() reads the lists of all nodes, and hand_over() makes the holder of
   // each partition's newest copy its owner. `lost_rows` supplies the rows of which no copy
-  // survives.
+  // survives. plan() returns false if a list is malformed, and hand_over() if it has to be called
+  // again.
   void write_inventory(Writer& writer) const override;
   bool plan(std::span<const Bytes> inventories) override;
   bool hand_over(LostRows& lost_rows) override;
-  void start() override;
+  void start() override;  // called when all nodes have their partitions
+  // Whether the recovery has come far enough for this node's workers to train.
   bool is_ready_for_workers() const override;
   // Whether the partitions have their backups again.
   bool is_replicated() const override;
@@ -59,15 +61,16 @@ class Rotation final : public TableService {
   void end_generation() override;
 
   // take() handles a *section*, the part of another node's message that concerns this table, and
-  // poll() sends whatever is due. advance() reports the progress of the slowest worker, which does
-  // not matter here.
+  // returns false if it is malformed. poll() sends whatever is due. advance() reports the progress
+  // of the slowest worker, which does not matter here.
   bool take(const ReceivedSection& section) override;
   void poll() override;
   void advance(Clock, bool) override {}
 
   // The requests of this node's workers. fetch() gets pointers to the partitions whose numbers are
   // in `call.keys`. intend() announces which partitions a worker will use soon, flush() ends its
-  // use of those that it has fetched, and reserve() waits until it is granted one.
+  // use of those that it has fetched, and reserve() waits until it is granted one. flush() ignores
+  // `uses`.
   void fetch(FetchCall& call) override;
   void push(const TableCall&, TablePush&) override {}  // workers add to a partition themselves
   void intend(const TableCall& call, std::vector<Intent>& intents) override;
@@ -78,6 +81,7 @@ class Rotation final : public TableService {
   // residues up to that number have been added to their partitions.
   uint64_t flushed() const override { return last_residue_; }
   bool is_delivered(uint64_t flushed) const override;
+  // A Commit has the numbers of the last residue and of the round of backups that it waits for.
   // `hurry` says that a worker is waiting for the commit, and is ignored here.
   Commit begin_commit(bool hurry) override;
   bool is_committed(const Commit& commit) const override {
@@ -100,7 +104,7 @@ class Rotation final : public TableService {
   };
   // A partition to which a worker holds pointers.
   struct Held {
-    std::vector<PartitionBuffer> buffers;
+    std::vector<PartitionBuffer> buffers;  // keeps alive every copy that the worker points into
     bool writes = false;
     bool has_private_copy = false;  // the last buffer is a copy that only this worker reads
   };
@@ -121,12 +125,18 @@ class Rotation final : public TableService {
 
   // Asks for a read-only copy for the worker `reader`, or with kNoWorker for the partition itself.
   void request(uint32_t number, WorkerId reader);
+  // Sends a request or a reservation on to the last owner that this node knows.
   void forward(Section kind, const PartitionRequest& request);
   void on_request(const PartitionRequest& request);
   void on_reservation(const PartitionRequest& reservation);
   // Completes the worker's ReserveCall, if it waits in one and has been granted a partition.
+  // `last_holder` is recorded in the call as the node that the worker has waited for.
   void serve_reserve_call(WorkerId worker, NodeId last_holder);
+  // Sends a partition to `to`. If that answers a reservation, `granted_to` is the worker that made
+  // it.
   void give(uint32_t number, NodeId to, WorkerId granted_to = kNoWorker);
+  // Handles an arriving partition. Returns false if this node owns it already, or if it is granted
+  // to a worker that has not reserved it.
   bool on_partition(NodeId from, const PartitionHead& head, const float* values);
   void become_owner(uint32_t number, uint64_t version, const float* values);
   void on_copy(const PartitionHead& head, const float* values);
@@ -155,7 +165,8 @@ class Rotation final : public TableService {
   std::map<uint32_t, uint64_t> residues_;             // by partition: its residue's serial number
   uint64_t last_residue_ = 0;
   std::deque<Commit> commits_;  // waiting for residues to be added
-  // Partitions that a leaving node gives to this one, or that this one has given while leaving.
+  // Partitions on their way from a node that is leaving the job: those that this node expects, or,
+  // if it is leaving itself, those that it has sent.
   std::set<uint32_t> in_transit_;
   uint64_t first_round_ = 0;  // the first round of backups since the set of nodes changed
   // The partition and the start of the request whose round trip is being measured.

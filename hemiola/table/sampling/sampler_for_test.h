@@ -12,7 +12,7 @@
 
 namespace hemiola {
 
-constexpr TableId kTable{0};
+constexpr TableId kTable{0};  // the id of the table from which the tests draw
 
 // A fake table in which the test decides which rows are "here", that is, on this node.
 class RowsForTest final : public SampledRows {
@@ -48,7 +48,8 @@ class RowsForTest final : public SampledRows {
   std::vector<uint8_t> here_;
 };
 
-// Describes the uniform distribution over the keys first .. first + count - 1.
+// Describes the uniform distribution over the keys first .. first + count - 1. The fields of a
+// SamplerSpec are a name, the table, the first key, the number of keys, and their weights, if any.
 inline SamplerSpec uniform_keys(uint32_t count, uint32_t first = 0) {
   return {"uniform", TableId{0}, Key{first}, count, nullptr};
 }
@@ -99,7 +100,7 @@ inline constexpr double kFar = 4;
 
 // Draws n keys. It reserves `announced` future draws at a time with Sampler::prepare(), and takes
 // `at_once` of them with each Sampler::draw(). An Announcement is such a reservation, and `left`
-// counts its remaining draws.
+// counts its remaining draws. All draws are reserved for training step 0.
 inline std::vector<Key> draw_many(Sampler& sampler, size_t n, uint32_t announced = 100,
                                   uint32_t at_once = 7) {
   std::vector<Key> keys;

@@ -44,6 +44,7 @@ class LocalSampler final : public Sampler {
   struct Share {
     uint64_t tried = 0, accepted = 0;
     void add(uint64_t t, uint64_t a);
+    // Whether the rate is below 1 / n. False while fewer than kWindow / 4 draws are counted.
     bool below_one_in(uint64_t n) const;
   };
 

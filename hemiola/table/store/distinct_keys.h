@@ -33,7 +33,7 @@ class DistinctKeys {
  private:
   struct Result {
     std::vector<Key> keys;  // element 0 is unused, so that 0 can mark a free entry of cells_
-    uint32_t count = 0;
+    uint32_t count = 0;     // the number of distinct keys
     std::vector<uint32_t> places;
   };
 

@@ -67,6 +67,7 @@ inline constexpr size_t kPrefetchDistance = 12;
 [[gnu::always_inline]] inline void prefetch_row(const float* row, size_t floats) {
   if (row == nullptr) return;
   const size_t length = std::min<size_t>(floats, 128);
+  // A cache line of 64 bytes holds 16 floats.
   for (size_t column = 0; column < length; column += 16) __builtin_prefetch(row + column);
   __builtin_prefetch(row + length - 1);
 }

@@ -1,7 +1,7 @@
 // One node's copy of one partition of a table. A table is a matrix of parameters that is spread
 // over the nodes, and a *key* is the id of one of its rows. A partition is a group of rows that is
-// owned and backed up as a unit (partitioning.h). The node is either the *owner*, which has the
-// authoritative values, or keeps a *backup* in case the owner fails.
+// owned and backed up as a unit; partitioning.h assigns the keys to partitions. The node is either
+// the *owner*, which has the authoritative values, or keeps a *backup* in case the owner fails.
 //
 // Rows have numbered slots. In a dense table, whose keys are 0 to n - 1, the slot follows from the
 // key. In a sparse table, where every 64-bit number is a key, rows get their slots in the order of
@@ -47,8 +47,8 @@ struct OwnedRow {
 // copy of a partition.
 using Watermarks = std::map<uint64_t, uint64_t>;
 
-// What the recovery from a node's failure needs to know about a copy of a partition
-// (recovery/replicator.h).
+// What the recovery from a node's failure needs to know about a copy of a partition.
+// recovery/replicator.h describes how the owner keeps the other copies up to date.
 struct CopyState {
   // Grows whenever the owner takes a snapshot, of the changed rows or of all rows, to send to
   // another node. Copies of equal version have equal rows.
@@ -65,7 +65,7 @@ struct CopyState {
 struct PartitionShape {
   explicit PartitionShape(const TableSpec& table);
 
-  const TableSpec& spec;
+  const TableSpec& spec;            // the table's dimensions and initial values
   const Partitioning partitioning;  // which keys belong to which partition
   const uint32_t key_floats;        // the floats before each row that hold its key; 0 if dense
   const size_t stride;              // floats from one row to the next

@@ -16,7 +16,8 @@ namespace hemiola {
 // changes, or until the table removes rows that have not been updated for a long time. Its values
 // are constant while no worker trains.
 struct PartitionView {
-  // The partition's number within its table (store/partitioning.h, or rotation/rotation.h).
+  // The partition's number within its table. store/partitioning.h describes how a table is divided,
+  // and rotation/rotation.h covers tables whose partitions move to the node that needs them.
   uint32_t number = 0;
   uint32_t rows = 0;
   uint32_t row_length = 0;  // in floats

@@ -21,6 +21,7 @@ namespace hemiola::table {
 inline constexpr uint32_t kPartitionBits = 10;
 inline constexpr uint32_t kMaxPartitions = 1U << kPartitionBits;
 
+// mix() is the finaliser of SplitMix64.
 constexpr uint64_t hash_of(Key key) { return mix(key.value); }
 constexpr uint32_t partition_of_hash(uint64_t hash) {
   return static_cast<uint32_t>(hash >> (64 - kPartitionBits));

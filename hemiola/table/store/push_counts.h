@@ -18,12 +18,13 @@
 
 namespace hemiola::table {
 
-// Keys are given by their hash_of(). Counts go up to 255.
+// Keys are given by their hash, as hash_of() in partitioning.h computes it. Its top kPartitionBits
+// bits select the partition. Counts go up to 255.
 class PushCounts {
  public:
   uint32_t count(uint64_t hash) const;
-  // Counts a push, and returns the new count. The memory grows as needed, until it has room for
-  // `capacity` keys or for up to twice as many.
+  // Counts a push, and returns the new count. The memory doubles as needed, until it has room for
+  // at least `capacity` keys.
   uint32_t add(uint64_t hash, size_t capacity);
   void forget(uint64_t hash);
 

@@ -47,7 +47,8 @@ class RowFormat {
         coded_(spec_.row_length, spec_.values(), options.coding),
         read_(spec_.row_length, spec_.values(), options.coding.of_reads()) {}
 
-  // A row has length() floats: values() parameters, followed by the optimizer's state.
+  // A row has length() floats: values() parameters, followed by the optimizer's state and the
+  // growth column, if any.
   uint32_t length() const { return spec_.row_length; }
   uint32_t values() const { return spec_.values(); }
   // The table has neither an optimizer nor GrowthLimits, so updates are simply added to rows.
@@ -112,7 +113,7 @@ class RowFormat {
   const TableSpec& spec_;
   const bool has_growth_column_;
   const bool adds_;
-  const VecKernels& kernels_ = vec();
+  const VecKernels& kernels_ = vec();  // the vector operations that suit this processor
   // The encodings of uncompressed rows, gradients, compressed deltas, and rows sent to caches.
   RowForm floats_, gradient_, coded_, read_;
 };

@@ -45,7 +45,7 @@ class RowStore {
   // How many pushes it takes from now to create the missing row of this key.
   uint32_t pushes_to_admit(Key key) const;
   Key key_of(const OwnedRow& row) const;
-  // The whole table, if make_array() was called.
+  // The address and row stride of the whole table, if make_array() was called.
   std::optional<Parameters::Direct> array() const;
 
   // Hold lock_shared() while you read a Partition, and lock() while you add rows to one or replace
@@ -82,13 +82,14 @@ class RowStore {
  private:
   void find_sparse(std::span<const Key> keys, std::span<OwnedRow> out,
                    const RowTargets* copies) const;
-  // Counts a push to a missing row. Returns whether the row is to be created.
+  // Counts a push to a missing row, whose key has this `hash`. Returns whether the row is to be
+  // created.
   bool admit(uint32_t partition, uint64_t hash);
 
   const uint32_t admit_after_;
   mutable std::shared_mutex mutex_;
-  PartitionShape shape_;
-  Arena<float> array_;
+  PartitionShape shape_;  // the memory layout and the allocators that the partitions share
+  Arena<float> array_;    // the memory of make_array()
   std::vector<std::unique_ptr<Partition>> partitions_;
   std::vector<Partition*> owned_;        // the same, but only those that this node owns
   std::vector<PushCounts> push_counts_;  // by partition; empty if every push creates its row

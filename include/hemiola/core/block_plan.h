@@ -28,8 +28,8 @@ namespace hemiola {
 // Under the synchronisation method "rotate", parameters move to the node that needs them. Those of
 // the column groups move all the time, whereas those of the row groups mostly stay on one node, so
 // use the dimension with more parameters for the row groups. Parameters move in *partitions*, fixed
-// sets of rows of a parameter matrix (RowPartitions). If each group updates one partition, give the
-// group the number of that partition.
+// sets of rows of a parameter matrix (see RowPartitions in table_spec.h). If each group updates one
+// partition, give the group the number of that partition.
 struct BlockSpec {
   static constexpr uint32_t kNoGroup = UINT32_MAX;
 

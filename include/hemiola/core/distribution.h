@@ -21,7 +21,7 @@ namespace hemiola {
 // Describes a distribution over the keys first .. first + count - 1 of a table, in which the
 // probability of a key is proportional to its weight.
 struct SamplerSpec {
-  std::string name;
+  std::string name;  // for error messages
   TableId table;
   Key first;
   uint32_t count = 0;

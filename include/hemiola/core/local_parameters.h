@@ -70,9 +70,11 @@ class LocalParameters : public Parameters {
   void reseed(uint64_t seed) { random_ = Random(seed); }
 
   std::optional<Direct> direct(TableId table) override;
+  // Writes a pointer to each key's row to `out`. `access` says whether the rows will be changed.
   void rows(TableId table, std::span<const Key> keys, Access access,
             std::span<float*> out) override;
-  // All rows are here already, so this only counts the keys.
+  // All rows are here already, so this only counts the keys. The last two arguments are the range
+  // of steps that will need the rows.
   void prefetch(TableId, std::span<const Key> keys, uint32_t, uint32_t) override {
     prefetched_ += keys.size();
   }

@@ -114,8 +114,8 @@ class Parameters {
   // (its count of steps). May block, for example until slower workers have caught up.
   virtual void step(size_t examples) = 0;
 
-  // The training code may keep the following two fields from one block to the next; the engine
-  // does not interpret them. They may be empty at the start of any block.
+  // The training code may use the following two fields to carry data into its next block; the
+  // engine does not interpret them. They may be empty at the start of any block.
 
   // The samples that have been requested for this worker's next block (Work::next in work.h).
   std::optional<PreparedSamples> next_block_samples;

@@ -23,7 +23,7 @@ struct RowOptimizer {
     add,              // row += update; there is no learning rate and no state
     sgd,              // no state
     adagrad,          // one sum of squared gradients for each value
-    rowwise_adagrad,  // one sum per row, to which each step adds the mean squared gradient
+    rowwise_adagrad,  // one sum per row; each step adds the row's mean squared gradient
     adam,             // two moments for each value, as in PyTorch's SparseAdam
   };
 

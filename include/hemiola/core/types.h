@@ -1,8 +1,8 @@
 // Distinct types for identifiers and times.
 //
-// Nodes, workers, tables (matrices of parameters) and their rows are all numbered with small
-// integers, and passing one for another would compile silently. Each therefore has a type of its
-// own, which costs nothing at run time.
+// Nodes, workers (training threads), tables (matrices of parameters) and their rows are all
+// numbered with small integers, and passing one for another would compile silently. Each therefore
+// has a type of its own, which costs nothing at run time.
 //
 //   Key key{7};              // construction is explicit
 //   rows[key.value] = ...;   // and so is getting the number back
@@ -39,9 +39,9 @@ using TableId = Id<struct TableTag, uint32_t>;          // index in the job's li
 using Key = Id<struct KeyTag, uint64_t>;                // the id of a row in a table
 using Generation = Id<struct GenerationTag, uint32_t>;  // the version of the set of nodes
 
-// A worker's logical clock, which advances with its steps. A staleness bound, which limits how far
-// a worker may be ahead of the slowest one, is a difference of these clocks. A worker that waits at
-// a barrier reports kClockNever, so that the staleness bound makes nobody wait for it.
+// A worker's logical clock, which counts its training steps. A staleness bound, which limits how
+// far a worker may be ahead of the slowest one, is a difference of these clocks. A worker that
+// waits at a barrier reports kClockNever, so that the staleness bound makes nobody wait for it.
 using Clock = Id<struct ClockTag, int32_t>;
 inline constexpr Clock kClockNever{std::numeric_limits<int32_t>::max()};
 

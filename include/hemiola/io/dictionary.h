@@ -65,6 +65,7 @@ class Dictionary {
   uint32_t add(std::string_view name, uint64_t hash);
   void grow();
 
+  // A BigArray is like a std::vector, but can also be stored in a memory-mapped file.
   BigArray<char> text_;
   BigArray<uint64_t> begin_ = {0};  // offsets into text_, by id, followed by text_.size()
   BigArray<Slot> slots_;            // the size is 0 or a power of two; at most 5/8 are in use

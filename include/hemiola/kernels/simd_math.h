@@ -1,6 +1,6 @@
 // Elementary functions on SIMD registers of W floats (Floats<W>), for compute kernels that are
-// compiled once per instruction set (vec_pack.h). Unless noted otherwise, they work on each lane
-// separately.
+// compiled once per instruction set, as vec_pack.h explains. Unless noted otherwise, they work on
+// each lane separately.
 //
 // The standard library's functions are scalar and would dominate the time of a kernel. The
 // functions here reduce the argument to a small range, in which a Taylor polynomial is accurate to
@@ -86,7 +86,7 @@ HEMIOLA_INLINE Floats<W> inverse_root(Floats<W> x) {
   return y * (1.5f - 0.5f * x * y * y);
 }
 
-// sqrt(x), x >= 0.
+// sqrt(x), x >= 0. The tiny offset avoids 0 * infinity at x = 0.
 template <size_t W>
 HEMIOLA_INLINE Floats<W> root(Floats<W> x) {
   return x * inverse_root<W>(x + 1e-30f);
@@ -99,6 +99,7 @@ HEMIOLA_INLINE Floats<W> exponential(Floats<W> x) {
   const auto tiny = x < -87.0f;
   const Floats<W> zero{};
   x = tiny ? zero : x;
+  // x = whole * ln 2 + r. The constants are 1 / ln 2, and ln 2 split in two terms for accuracy.
   const Floats<W> shifted = x * 1.44269504f + kShift;
   const Floats<W> whole = shifted - kShift;
   const Floats<W> r = x - whole * 0.693359375f + whole * 2.12194440e-4f;
@@ -140,6 +141,7 @@ struct CosSin {
   // x is in radians. The results are accurate for angles of up to a few thousand revolutions.
   HEMIOLA_INLINE explicit CosSin(Floats<W> x) {
     constexpr float kShift = 12582912.f;
+    // x = whole * pi/2 + r. The constants are 2/pi, and pi/2 split in three terms for accuracy.
     const Floats<W> shifted = x * 0.636619772f + kShift;
     const Ints<W> quarter = __builtin_bit_cast(Ints<W>, shifted);
     const Floats<W> whole = shifted - kShift;

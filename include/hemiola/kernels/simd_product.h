@@ -119,7 +119,7 @@ struct Packed {
   }
 
   // Packs the k x n matrix `rows`, a few rows at a time so that memory is read sequentially.
-  // sweep() with a CopyPart is a vectorised copy.
+  // sweep(count, 0, part) with a CopyPart is a vectorised copy of floats 0 .. count - 1.
   static void pack_rows(const RowPlaces& rows, size_t k, size_t n, float* packed) {
     constexpr size_t kRows = 4;
     const size_t whole = n / kPanel * kPanel;
@@ -144,7 +144,8 @@ struct Packed {
   }
 
   // Packs the transpose of the n x depth matrix `rows` as rows first .. first + depth - 1 of a
-  // packed matrix with k rows. fetch<0>() prefetches the rows that are needed next.
+  // packed matrix with k rows. If the rows are scattered in memory (rows.at is not null),
+  // fetch<0>() prefetches the next ones for reading.
   static void pack_columns(const RowPlaces& rows, size_t n, size_t depth, size_t first, size_t k,
                            float* packed) {
     for (size_t j = 0; j < n; j += kPanel) {

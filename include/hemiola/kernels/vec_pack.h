@@ -140,7 +140,8 @@ struct Total {
   }
 };
 
-// Prefetches n floats for reading, or with kWrite for writing.
+// Prefetches n floats for reading, or with kWrite for writing, one cache line of 64 bytes at a
+// time. The locality hint 3 asks for all levels of the cache, and 2 for all but the first.
 template <int kWrite>
 HEMIOLA_INLINE void fetch(const float* row, size_t n) {
   const char* at = reinterpret_cast<const char*>(row);

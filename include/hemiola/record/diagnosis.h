@@ -9,7 +9,7 @@
 //
 //   const record::Diagnosis diagnosis = record::diagnose(record::read_record("runs/train/3"));
 //   const record::Finding& first = diagnosis.findings[0];
-//   if (first.cause == record::Bottleneck::slow_node) replace(*first.node);
+//   if (first.cause == record::Bottleneck::slow_node) replace(*first.node);  // your function
 //
 // docs/guides/reports.md lists the thresholds.
 #pragma once

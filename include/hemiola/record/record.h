@@ -86,7 +86,8 @@ struct ProcessUsage {
   void add(const ProcessUsage& other, double factor = 1);
 };
 
-// The mean of the values that a metric had in one interval, and the mean of their times.
+// The mean of the values that a metric of the training, such as the loss, had in one interval, and
+// the mean of their times.
 struct MetricPoint {
   double time = 0;
   double value = 0;
@@ -154,7 +155,7 @@ struct Incident {
   enum class Kind : uint8_t { failed, left, joined, checkpoint };
   Kind kind{};
   double time = 0;
-  uint32_t node = 0;         // that failed, left or joined
+  uint32_t node = 0;         // the node that failed, left or joined
   double pause_seconds = 0;  // how long that change of the set of nodes paused training
 };
 inline constexpr std::array<std::string_view, 4> kIncidentNames = {"failed", "left", "joined",
@@ -167,7 +168,7 @@ struct ProcessRecord {
   uint32_t cores = 0;         // that the process may use; 0 in simulations
   bool uses_network = false;  // false if its links are Unix sockets, or if it has none
   uint32_t workers = 1;
-  double began = 0;
+  double began = 0;  // the time at which this record begins
   double ended = 0;  // the time up to which this record goes
   // If this record combines several processes of the node: their number, and when the last began.
   uint32_t processes = 1;
@@ -215,8 +216,9 @@ struct RunFacts {
   std::string job;     // the job's name; each execution of a job is a run
   std::string model;   // the kind of a built-in model; empty for a user's program
   std::string scheme;  // how the workers synchronised, such as "ssp(3)" (staleness bound 3)
+  // Whether the run took place in the simulator, which runs all nodes in virtual time.
   bool simulated = false;
-  double started_at = 0;    // time 0 in seconds since 1970; 0 in simulations
+  double started_at = 0;    // when training first began, in seconds since 1970; 0 in simulations
   uint32_t generation = 0;  // the version of the set of nodes, which grows with each change
   uint32_t nodes = 1;       // at the start
   // A run that was killed stays `running`; is_alive() in storage/run_folder.h tells it from one

@@ -85,8 +85,9 @@ struct NumberRange {
 void remove_old(const std::string& folder, uint32_t newest, uint32_t keep, const FileStore& store,
                 NumberRange useless = {});
 void remove_checkpoint(const std::string& checkpoint, const FileStore& store);
-// Frees disk space by removing the oldest checkpoint, but never the newest intact one. Returns the
-// removed path, or an empty string if there is none. REQUIRES: no checkpoint is being written.
+// Frees disk space by removing the oldest checkpoint, but never the newest one that passes
+// verification. Returns the removed path, or an empty string if there is none.
+// REQUIRES: no checkpoint is being written.
 std::string remove_spare_checkpoint(const std::string& folder);
 
 }  // namespace hemiola

@@ -104,14 +104,14 @@ struct Manifest {
 
   // The version of the file that was read. to_json() always writes kVersion. Checkpoints of version
   // 2 record their progress differently: with two entries in `progress_log` for each epoch, and
-  // without the snapshots from which a user's training loop restarts.
+  // without the snapshots of loop variables from which a user's training loop restarts.
   uint32_t version = kVersion;
 
   std::string job;                              // the job's name
   std::string model;                            // the type of model (the setting model.kind)
   std::map<std::string, std::string> settings;  // of the job, as `key=value` would set them
   std::map<std::string, double> facts;  // numbers needed to use the model, such as the mean rating
-  std::vector<StoredTable> tables;      // in order of TableId
+  std::vector<StoredTable> tables;      // in order of their numbers (TableId)
   StoredFile known;                     // known.txt; has an empty name if there is none
 
   // The remaining fields describe the run, and are set only in checkpoints.
@@ -146,7 +146,7 @@ struct Manifest {
   uint32_t epoch() const { return static_cast<uint32_t>(epochs.size()); }
 };
 
-// Describes the tables that `data` lists, leaving `shards` and `names` empty.
+// Converts the descriptions of a job's tables in `data.tables`, leaving `shards` and `names` empty.
 std::vector<StoredTable> stored_tables(const JobData& data);
 
 // The text ends with a checksum of itself.

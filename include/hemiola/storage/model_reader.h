@@ -30,7 +30,7 @@ namespace hemiola {
 // A dense row-major matrix that owns its memory.
 struct Matrix {
   uint32_t rows = 0, columns = 0;
-  Arena<float> data;
+  Arena<float> data;  // an array of rows * columns floats, initially zero
 
   Matrix() = default;
   Matrix(uint32_t r, uint32_t c) : rows(r), columns(c), data(size_t{r} * c) {}

@@ -19,9 +19,10 @@ namespace hemiola {
 using Drafts = std::vector<std::unique_ptr<Publisher>>;
 
 // Writes the file into `folder` through `store`, an interface to the file system, and returns the
-// file's name, size and checksum. If row 17 has no name, its line is "#17". If the table has no
-// names, nothing is written and the result is empty. If `drafts` is given, the file is added to
-// that list instead of being committed. Throws Error if the disk fails.
+// file's name, size and checksum. If row 17 has no name, its line is "#17". The names come from
+// `table.names`. If that is not set, nothing is written and the result is StoredFile{}. If `drafts`
+// is given, the file is added to that list instead of being committed. Throws Error if the disk
+// fails.
 StoredFile write_names(const std::string& folder, const JobTable& table,
                        const FileStore& store = disk(), Drafts* drafts = nullptr);
 
@@ -29,8 +30,8 @@ StoredFile write_names(const std::string& folder, const JobTable& table,
 // checkpoint's manifest (the list of its files, manifest.h) shows whether the names have changed.
 StoredFile names_file_of(const JobTable& table);
 
-// Returns a dictionary that maps each name to its row. Throws Error if the file is damaged or a
-// name occurs twice.
+// Returns a dictionary that maps each name to its row. `table` is the table's entry in the
+// manifest. Throws Error if the file is damaged or a name occurs twice.
 Dictionary read_names(const std::string& folder, const StoredTable& table);
 
 }  // namespace hemiola

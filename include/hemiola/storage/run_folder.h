@@ -52,7 +52,7 @@ class RunFolder {
   explicit RunFolder(std::string path);
 
   // Creates the folder if necessary, and locks it exclusively. Returns false if other processes
-  // hold the lock; with `wait` this process then shares it with them.
+  // hold the lock. With `wait`, this process then waits until it gets a shared lock.
   bool open(bool wait);
   // Writes the run id into the lock file, and makes this process's lock a shared one.
   void write_id_and_share(const std::string& run_id);

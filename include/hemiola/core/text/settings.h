@@ -71,12 +71,13 @@ class Setting {
   Path names() const { return path_; }  // whether the value names files
 
   // The current value as it would be written after key=, such as "3", "true", "auto" or "ssp(3)".
-  // The last, which selects SSP with a staleness of 3, is an example of a value that has its own
-  // notation.
+  // "ssp(3)" is an example of a value that has its own notation. It selects SSP with a
+  // staleness of 3.
   std::string text() const;
   // Describes the valid values: "a whole number from 1 to 4096".
   std::string wanted() const;
-  // Converts a text from the command line to this setting's type, if that is possible.
+  // Converts a text from the command line to this setting's type, if that is possible. It does not
+  // report a value of the wrong type; use allows() for that.
   Written typed(const std::string& text) const;
   // Whether the value has the right type and is within the limits or among the words.
   bool allows(const Written& value) const;
