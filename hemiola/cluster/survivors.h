@@ -61,9 +61,9 @@ struct Survivors {
   // may still be running. Or rows would be lost if a link has failed that the deciding node cannot
   // see.
   bool waiting_may_save_rows = false;
-  // A removed node had a neighbour in an earlier membership, and that neighbour is removed too or
-  // has gone since the members last trained. That also loses rows. False if two current neighbours
-  // are removed.
+  // A removed node follows its neighbour of an earlier membership out of the job: that neighbour is
+  // removed too, or has gone since the members last trained. That also loses rows. False if two
+  // current neighbours are removed.
   bool follows_its_neighbour = false;
   uint32_t staying = 0;           // members that are not removed
   uint32_t possibly_running = 0;  // members that are not known to have ended

@@ -17,8 +17,8 @@
 //   If the caller provides the curvature (the second derivative of an epoch's loss), that replaces
 //   dS in the numerator of c.
 // - short_sum: for embeddings without AdaGrad's S. A row's changes add up while the Euclidean norm
-//   of their sum is small compared with that of a typical embedding. A larger sum is clipped, but
-//   not below the largest norm of one node's change.
+//   of their sum is at most 1.2. A larger sum is clipped to that norm, or to the largest norm of
+//   one node's change if that is more.
 #pragma once
 
 #include <span>
