@@ -82,18 +82,20 @@ void Grid::Side::move(uint32_t group, uint32_t to) {
 }
 
 Grid::Left Grid::begin(const std::vector<uint32_t>& blocks, uint64_t seed) {
-  if (some_node_ran_out_) rebalance_rows();
+  const bool knows_speeds = some_node_ran_out_ && is_whole_pass_;
+  if (knows_speeds) rebalance_rows();
   for (uint32_t n = 0; n < backoffs_.size(); ++n) {
     Backoff& backoff = backoffs_[n];
     if (backoff.left > 0) {
       --backoff.left;
-    } else if (some_node_ran_out_) {
+    } else if (knows_speeds) {
       const bool has_rows = std::ranges::count(sides_[kRows].node, n) > 0;
       backoff.left = backoff.last =
           has_rows ? 0 : std::clamp(2 * backoff.last, 1U, kLongestBackoff);
     }
   }
   some_node_ran_out_ = false;
+  is_whole_pass_ = blocks.size() == cells_.size();
   taken_by_node_.assign(taken_by_node_.size(), 0);
   Left left;
   for (const uint32_t b : blocks) left.all_ += examples_[b];

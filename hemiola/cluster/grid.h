@@ -168,6 +168,10 @@ class Grid {
   // blocks. This is the measure of its speed.
   std::vector<double> taken_by_node_;
   bool some_node_ran_out_ = false;
+  // False for the rest of a pass that was interrupted, for example by a failure. A node may have so
+  // little left in it that it runs out before the others have begun, so the speeds that are
+  // measured in such a pass are not used for the next.
+  bool is_whole_pass_ = false;
   struct Backoff {
     // The passes without work that remain, and the length of the last such pause.
     uint32_t left = 0, last = 0;

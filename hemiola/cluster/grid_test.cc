@@ -109,6 +109,26 @@ TEST(Grid, A_node_that_is_too_slow_for_one_row_rests_ever_longer_and_tries_again
   EXPECT_EQ(worked, (std::vector{1, 3, 6, 11, 20}));
 }
 
+// After a failure or a resume only a part of the pass is left. Node 0 has one block in it, and runs
+// out before the requests of the others have arrived, which says nothing about their speeds.
+TEST(Grid, The_rest_of_an_interrupted_pass_does_not_decide_who_gets_the_rows) {
+  constexpr uint32_t kNodes = 4, kColumns = 13;
+  const BlockPlan plan = users_and_items(kNodes, kColumns);
+  Grid grid(plan, kNodes);
+  auto rest = grid.begin({0, kColumns, 2 * kColumns, 3 * kColumns}, 1);
+  EXPECT_EQ(grid.take(rest, NodeId{0}, {}, NumberSet(kNodes)), 0U);
+  grid.take(rest, NodeId{0}, 0, NumberSet(kNodes));
+
+  std::vector<uint32_t> all(plan.blocks.size());
+  std::iota(all.begin(), all.end(), 0U);
+  auto whole = grid.begin(all, 2);
+  for (uint32_t node = 0; node < kNodes; ++node) {
+    const auto block = grid.take(whole, NodeId{node}, {}, NumberSet(kNodes));
+    ASSERT_TRUE(block) << "node " << node << " gets no work";
+    EXPECT_EQ(plan.blocks[*block].row_group, node);
+  }
+}
+
 TEST(Grid, A_node_begins_with_the_rows_that_it_has) {
   BlockPlan plan = users_and_items(4, 7);
   plan.homes = {1, 1, 0, 0};
