@@ -7,7 +7,9 @@ namespace hemiola {
 namespace {
 
 // More than the number of memberships that can have been stored and lost before a node saw them.
-constexpr uint32_t kGenerationsToSkip = 1000;
+constexpr uint32_t kGenerationsToSkip = 500;
+// The distance between the generations under which a membership may be restored.
+constexpr uint32_t kRestoreStride = 1000;
 constexpr Duration kWaitForRestore = seconds(3);
 
 }  // namespace
@@ -42,11 +44,12 @@ bool StoreMonitor::is_membership_gone(Instant now) const {
   return absent_since_ && now - *absent_since_ >= kWaitForRestore;
 }
 
-// The multiples of kGenerationsToSkip belong to the nodes in turn.
+// The multiples of kRestoreStride belong to the nodes in turn.
 Generation StoreMonitor::next_restore_generation(NodeId self, uint32_t max_nodes, Generation last) {
-  uint32_t turn = std::max(last, last_restored_).value / kGenerationsToSkip + 1;
+  const uint32_t maybe_used = std::max(last, last_restored_).value + kGenerationsToSkip;
+  uint32_t turn = maybe_used / kRestoreStride + 1;
   while (turn % max_nodes != self.value % max_nodes) ++turn;
-  last_restored_ = Generation{turn * kGenerationsToSkip};
+  last_restored_ = Generation{turn * kRestoreStride};
   return last_restored_;
 }
 

@@ -39,9 +39,9 @@ class StoreMonitor {
 
   // Chooses the generation (the number of a membership) under which node `self` stores a lost
   // membership again. `last` is the latest generation that the node knows. The result is a multiple
-  // of 1000 and is greater than `last`, in order to skip generations that the store may have held
-  // without the node noticing. No other node chooses the same result, because the multiples are
-  // divided among the `max_nodes` nodes that the job may have.
+  // of 1000 and exceeds `last` by more than 500, in order to skip generations that the store may
+  // have held without the node noticing. No other node chooses the same result, because the
+  // multiples are divided among the `max_nodes` nodes that the job may have.
   Generation next_restore_generation(NodeId self, uint32_t max_nodes, Generation last);
 
  private:
