@@ -26,12 +26,14 @@ struct GridJob {
   uint32_t examples = 4, examples_in_first_column = 4;  // of a block
   double stray_chance = 0;  // that a block also takes a partition of another column
   bool network_faults = false;
+  std::vector<Simulation::NodeAt> leaves = {};  // only with `network_faults`
 };
 
 struct Observed {
   float fewest_visits = 0, most_visits = 0;  // of any block
   uint64_t shared_columns = 0;  // blocks that began while another worker was in their column
   double seconds = 0;
+  int finished_workers = 0;
 };
 
 Observed run_grid(const GridJob& job) {
@@ -65,13 +67,15 @@ Observed run_grid(const GridJob& job) {
       run.for_each_block(run.grid(staying, moving, examples), train);
     }
     observed.seconds = run.now();
+    ++observed.finished_workers;
     std::vector<float> visits = staying.values();
     std::ranges::copy(moving.values(), std::back_inserter(visits));
     observed.fewest_visits = std::ranges::min(visits);
     observed.most_visits = std::ranges::max(visits);
   };
-  test::TableConditions{.faults = job.network_faults, .loses_connections = false}.simulate(
-      job.config, program);
+  test::TableConditions{
+      .faults = job.network_faults, .loses_connections = false, .leaves = job.leaves}
+      .simulate(job.config, program);
   return observed;
 }
 
@@ -112,6 +116,23 @@ TEST(SlowLargeRotation, No_block_is_lost_with_a_failed_node) {
     job.config.simulation.kills = {{node, at}};
     if (random.chance(0.5)) job.config.simulation.restarts = {{node, at + 0.2}};
     EXPECT_GE(run_grid(job).fewest_visits, kEpochs);
+  }
+}
+
+// Without backups, the partitions that the node holds or has reserved exist nowhere else.
+TEST(SlowLargeRotation, A_node_that_leaves_hands_over_its_partitions) {
+  for (const uint64_t seed : seeds(2, 4)) {
+    SCOPED_TRACE(replay(seed));
+    GridJob job = random_job(seed);
+    job.examples = 40;  // so that the node leaves during the first epoch or soon after
+    job.network_faults = true;
+    job.config.settings = {"sync.copies=1"};
+    Random random(mix(seed));
+    const auto node = static_cast<uint32_t>(seed % 4 == 0 ? 0 : random.below(kNodes));
+    job.leaves = {{node, random.uniform(0.01, 0.1)}};
+    const Observed observed = run_grid(job);
+    EXPECT_EQ(observed.finished_workers, (kNodes - 1) * job.config.workers);
+    EXPECT_GE(observed.fewest_visits, kEpochs);
   }
 }
 

@@ -26,20 +26,22 @@ sim::WorldOptions faulty_world(const Config& config) {
 }
 
 // The faults begin when training does, and end long before a node would count as failed.
-void inject_faults(sim::World& world, bool loses_connections) {
+void inject_faults(sim::World& world, const TableConditions& conditions) {
   const sim::SwizzleOptions swizzle{.nodes = static_cast<uint32_t>(world.nodes()),
                                     .horizon = milliseconds(80),
                                     .longest = milliseconds(10),
                                     .faults_per_node = 4,
-                                    .drops = loses_connections};
+                                    .drops = conditions.loses_connections};
   for (sim::Fault fault : sim::swizzle(world.options().seed, swizzle)) {
     fault.at = world.now() + Duration{fault.at.ns};
     world.inject(fault);
   }
+  for (const auto& [node, at] : conditions.leaves)
+    world.inject(sim::leave(Instant{seconds(at).ns}, NodeId{node}));
 }
 
 // hemiola::simulate() cannot disturb links, so this puts the same nodes into a World of its own.
-void simulate_with_faults(const Config& config, bool loses_connections,
+void simulate_with_faults(const Config& config, const TableConditions& conditions,
                           const std::function<void(Run&)>& work) {
   runtime::NodeSetup setup = runtime::setup_of(config);
   runtime::choose_run(setup, /*simulated=*/true);
@@ -54,7 +56,7 @@ void simulate_with_faults(const Config& config, bool loses_connections,
       const ClusterOptions cluster = runtime::simulated_cluster(setup.engine(), id, id.value + 1);
       auto& node = nodes.emplace_back(setup, work, runtime::SimulatedNode::Options{cluster});
       world.add_node(node.take_core(), [&](WorkerPort& port) {
-        if (!std::exchange(started, true)) inject_faults(world, loses_connections);
+        if (!std::exchange(started, true)) inject_faults(world, conditions);
         node.serve(port);
       });
     }
@@ -100,7 +102,7 @@ std::vector<float> TableConditions::values(const Table& table, uint32_t rows) co
 
 void TableConditions::simulate(Config config, const std::function<void(Run&)>& work) const {
   if (tiny_cache) config.settings.push_back("sync.cache_mb=0");
-  if (faults) return simulate_with_faults(config, loses_connections, work);
+  if (faults) return simulate_with_faults(config, *this, work);
   hemiola::simulate(config, work);
 }
 

@@ -21,6 +21,8 @@ struct TableConditions {
   // Whether the faults include lost connections, after each of which the nodes must agree again on
   // who takes part in the job.
   bool loses_connections = true;
+  // With `faults`: these nodes are asked to leave the job at these simulated times.
+  std::vector<Simulation::NodeAt> leaves = {};
 
   static TableConditions random(uint64_t seed);
   std::string describe() const;
