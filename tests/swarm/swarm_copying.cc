@@ -15,7 +15,11 @@ constexpr uint32_t kBlockSize = 32, kStepSize = 8;
 constexpr uint32_t kBlocksOfAnEpoch = kCopyingExamples / kBlockSize;
 constexpr uint32_t kKeysOfAStep = 5;
 constexpr uint32_t kFeatures = 60;
-constexpr float kLearningRate = 0.05F;
+
+// In a table, the concurrent updates of all workers add up, so many of them need a lower rate.
+float learning_rate(const Trial& trial) {
+  return trial.has_many_nodes() && !trial.averages() ? 0.005F : 0.05F;
+}
 
 // A table whose rows the programs number from 0. If the trial's tables are sparse, the keys behind
 // these numbers are spread over all 64 bits.
@@ -144,6 +148,7 @@ void count_by_copying(Run& run, const Process& process, Ledger& ledger, const Co
 }
 
 void learn_by_copying(Run& run, const Process& process) {
+  const float rate = learning_rate(process.trial);
   std::vector<float> replica(kFeatures);
   std::optional<NumberedTable> table;
   if (process.trial.averages()) {
@@ -151,7 +156,7 @@ void learn_by_copying(Run& run, const Process& process) {
     process.life.awaits_model = process.life.instance > process.trial.nodes;
   } else {
     TableShape shape{.rows = kFeatures};
-    if (process.trial.sparse) shape.optimizer = sgd(kLearningRate);
+    if (process.trial.sparse) shape.optimizer = sgd(rate);
     table.emplace(run, process.trial, "weights", shape);
   }
   run.describe({.examples = kCopyingExamples});
@@ -166,7 +171,7 @@ void learn_by_copying(Run& run, const Process& process) {
         error -= table ? rows[i][0] : replica[features[i]];
       }
       loss += error * error;
-      const float delta = kLearningRate * error;
+      const float delta = rate * error;
       if (table) {
         table->push(features, std::vector(features.size(), process.trial.sparse ? -error : delta));
       } else {

@@ -25,6 +25,8 @@ namespace {
 
 constexpr uint64_t kTellEvery = 5000;
 constexpr int kMostFailures = 10;
+// The factor by which faults may raise the loss of the last epoch.
+constexpr double kToleratedLossRatio = 1.75;
 
 class Clock {
  public:
@@ -78,13 +80,18 @@ std::string rows_missed(const Trial& trial, const Outcome& outcome) {
          " rows were lost, though never both of their holders died";
 }
 
+// The loss of the trial's model before training, rounded up.
+double untrained_loss(const Trial& trial) { return trial.model == "regression" ? 7 : 1; }
+
 // Empty if the job has learnt about as much as without faults. Jobs that lost rows, or could have
 // because there was one copy of them, are not checked.
 std::string unlearnt(const Trial& trial, const Outcome& outcome, Yard& yard) {
   if (outcome.lost || outcome.rows_lost > 0 || trial.counts()) return "";
   if (!trial.averages() && trial.copies == 1) return "";
   const double calm = yard.calm_loss(trial);
-  if (outcome.loss <= 1.75 * calm) return "";
+  if (calm > untrained_loss(trial))
+    return "the job diverges even without faults: " + std::to_string(calm);
+  if (outcome.loss <= kToleratedLossRatio * calm) return "";
   // More replicas learn less in an epoch, also where nothing goes wrong.
   if (trial.averages() && outcome.max_nodes > trial.nodes) {
     Trial grown = trial;
@@ -177,6 +184,18 @@ TEST(SlowSwarm, A_large_job_is_done_right_whatever_happens_to_its_nodes) {
                 trial.scheme.c_str(), clock.seconds());
     std::fflush(stdout);
   }
+}
+
+// The loss of a run with faults is judged by that of one run without faults. That says something
+// only if the latter hardly depends on the timing of the messages, which the seed determines.
+TEST(SlowSwarm, A_large_job_without_faults_learns_alike_under_every_timing) {
+  Yard yard;
+  std::vector<double> losses;
+  for (uint64_t seed = 2; seed <= 8; seed += 2) {
+    losses.push_back(yard.calm_loss(
+        {.seed = seed, .scheme = "bsp", .placement = "replicate", .copies = 2, .nodes = 64}));
+  }
+  EXPECT_LT(std::ranges::max(losses), kToleratedLossRatio * std::ranges::min(losses));
 }
 
 // A leave starts the first move. The ledger finds each loss that no node has said.

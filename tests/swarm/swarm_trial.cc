@@ -242,10 +242,16 @@ Job job_of(const Trial& trial) {
                           "data.noise=0.1", "model.dim=2", "train.batch_size=16"}) {
       set(s);
     }
-    // Under averaging, n workers use sqrt(n) times this rate. With 64 of them, 0.15 would become a
-    // rate at which this model diverges even on one node.
-    const bool is_scaled_much = trial.averages() && trial.nodes > 16;
-    set(is_scaled_much ? "train.learning_rate=0.05" : "train.learning_rate=0.15");
+    set("train.learning_rate=0.15");
+    // With 64 nodes, the settings above make the model diverge even without faults.
+    if (trial.has_many_nodes() && trial.averages()) {
+      set("train.learning_rate=0.05");  // n workers use sqrt(n) times this rate
+    } else if (trial.has_many_nodes()) {
+      // The concurrent batches of all workers add up in only 50 rows, above all in those of popular
+      // items.
+      set("train.batch_size=2");
+      set("data.skew=0");
+    }
   } else if (trial.model == "linear") {
     for (const char* s : {"model.kind=linear", "data.generator=sparse", "data.features=60",
                           "data.nonzeros=5", "data.noise=0", "data.signal=3"}) {

@@ -86,8 +86,9 @@ struct Trial {
   // Whether its tables count as large, so that their rows are copied between nodes in the
   // background while training continues.
   bool large() const { return seed % 2 == 1; }
+  bool has_many_nodes() const { return nodes > 16; }
   // The factor on the amount of data, which makes a job of many nodes last as long as a small one.
-  uint32_t scale() const { return nodes > 16 ? nodes / 4 : 1; }
+  uint32_t scale() const { return has_many_nodes() ? nodes / 4 : 1; }
   bool counts() const { return model == "counts"; }
   bool has_exact_table() const { return copying && counts() && placement == "static"; }
   bool averages() const;  // whether workers average their own models and share no tables
