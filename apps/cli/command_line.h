@@ -65,7 +65,7 @@ struct Command {
   Config config{.simulation = {.ns_per_example = 0}};
   // Verb::sim may be given an earlier run in place of a job, and then predicts from that run's
   // measured times. `question` says what is to differ from that run. `job_only_flags` lists the
-  // flags that the user has given although they apply only to jobs; they cause an error.
+  // user's flags that apply only to simulating a job. With an earlier run, they cause an error.
   whatif::Question question;
   std::vector<std::string> job_only_flags;
   Duration tuning_time = seconds(600);  // how long `tune` searches for good settings

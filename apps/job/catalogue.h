@@ -44,9 +44,9 @@ const KnownSetting* find_known(std::string_view key);
 // false.
 std::string in_force_text(Settings& settings, const std::function<bool(const Setting&)>& shown);
 
-// The text of `hemiola options`: settings with their defaults, units and effects. It lists those of
-// `model`, or of every model if that is empty, and only the commonly used ones unless `all` is set.
-// Throws Error for an unknown model.
+// The text of `hemiola options`: settings with their defaults, units and descriptions. It lists
+// those of `model`, or of every model if that is empty, and only the commonly used ones unless
+// `all` is set. Throws Error for an unknown model.
 std::string settings_help(const std::string& model, bool all);
 
 }  // namespace hemiola

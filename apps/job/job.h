@@ -33,7 +33,7 @@ struct TrainOptions {
 };
 
 struct Job {
-  // How the nodes cooperate. It also holds the settings of the members below, as text.
+  // How the nodes cooperate. It also holds, as text, the settings for the fields below.
   EngineSettings engine;
   DataOptions data;
   std::string model_name = "mf";       // the setting model.kind; "mf" is matrix factorisation

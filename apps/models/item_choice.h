@@ -12,9 +12,9 @@
 namespace hemiola {
 
 // A user-based nearest-neighbour estimate: each other user votes for their own items, and the
-// weight of the vote is the cube of the cosine similarity between the two users' sets of items. On
-// large data it uses an evenly spaced sample of the users, so that a query takes about a
-// millisecond.
+// weight of the vote is the cube of the cosine similarity between the two users' sets of items. A
+// small term proportional to the item's popularity is added to its share of the votes. On large
+// data it uses an evenly spaced sample of the users, so that a query takes about a millisecond.
 class ItemChoice {
  public:
   // `known` lists the items that each user has chosen. Items are numbered from 0 to `items` - 1.
@@ -31,7 +31,7 @@ class ItemChoice {
   };
   std::vector<SampledUser> users_;
   std::vector<uint32_t> items_;
-  std::vector<float> popularity_;  // by item: the part of the probability that is due to popularity
+  std::vector<float> popularity_;  // by item: the term that is added for its popularity
 };
 
 }  // namespace hemiola

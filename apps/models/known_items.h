@@ -16,9 +16,9 @@ struct UserItem {
 // A radix sort with the result of std::sort, but several times as fast.
 void sort_pairs(std::vector<UserItem>& pairs);
 
-// An index into the text in which each user's known items are saved. The training code of a
-// recommender model writes that text in its method known(). The text has a line
-// "USER: ITEM ITEM ..." for each user, in any order.
+// An index into the text in which each user's known items are saved. A recommender model writes
+// that text in Task::known() (task.h). The text has a line "USER: ITEM ITEM ..." for each user, in
+// any order.
 class KnownItems {
  public:
   // Formats one user's line of that text.

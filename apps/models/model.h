@@ -33,9 +33,9 @@ namespace hemiola {
 // What a *run* (one execution of a training job) inherits from the earlier run that it resumes. It
 // is empty for a new run.
 struct Learnt {
-  // For each table (matrix of parameters), the names of its rows, such as words or users' ids. Rows
-  // that no longer occur in the data stay in the model, because the functions of keep_names.h add
-  // their names to those of the new data.
+  // For each table (matrix of parameters), the names of its rows, such as words or users' ids.
+  // These are added to the names in the new data (keep_names.h), so rows that no longer occur in
+  // the data stay in the model.
   std::vector<Dictionary> names;
   // Named numbers that were saved with that run's model, such as the mean rating.
   std::map<std::string, double> facts;
@@ -117,23 +117,23 @@ class Model {
   virtual uint32_t usual_epochs() const { return 0; }
   // The default of train.evaluate_every, the number of epochs between two evaluations.
   virtual uint32_t usual_evaluate_every() const { return 1; }
-  // Whether its parameters are counts, as in a topic model, so that no update may be rounded or
-  // lost.
+  // Whether its parameters are counts, as in a topic model, so that no update may be rounded by
+  // compression or lost by lock-free writes.
   virtual bool is_exact() const { return false; }
   // Whether the mean of several separately trained copies is a sensible model.
   virtual bool can_average() const { return true; }
   // Whether each step changes all parameters, and not only a few rows.
   virtual bool is_dense() const { return false; }
-  // Whether its tasks divide their rows into partitions (groups of rows) that can move to the node
-  // that needs them next. The setting sync.scheme=rotate, which trains in this way, requires that.
+  // Whether it supports the setting sync.scheme=rotate. For that, its tasks must divide their rows
+  // into partitions (groups of rows) that can move to the node that needs them next.
   virtual bool rotates() const { return false; }
   // Which settings `hemiola tune` tries; those that matter most come first.
   virtual std::vector<SearchRange> searched() const { return {}; }
   // Throws Error if the model cannot be trained with this kind of parallelism and these settings.
   virtual void check(const Parallelism&) const {}
 
-  // Reads or generates the data, and uses `run` to execute parts of that work in parallel. Throws
-  // Error, naming the data file and the line that cannot be read.
+  // Reads or generates the data, and uses the parallel-for function `run` for parts of that work.
+  // Throws Error, naming the data file and the line that cannot be read.
   virtual LoadedTask load(const DataOptions& data, const RunShape& shape,
                           const Runner& run) const = 0;
 

@@ -31,10 +31,10 @@ struct PredictOptions {
   std::optional<std::string> analogy;  // "man king woman": man is to king as woman to ?
   std::optional<std::string> head, relation, tail;  // two of them; the answer is the third
   std::optional<std::string> user, item;            // both: a rating; only the user: the best items
-  std::optional<std::string> topic;                 // asks for the words of this topic, or of "all"
+  std::optional<std::string> topic;                 // asks for its words; "all" means every topic
 
-  // Instead of a query: a file with examples to make predictions for (to *score*), or "-" for the
-  // standard input.
+  // Instead of a query: a file of examples, or "-" for the standard input. Making a prediction for
+  // each of them is called *scoring* them.
   std::string input;
 
   // For knowledge graphs: leaves out the triples that are already known. They are read from the

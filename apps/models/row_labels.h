@@ -24,15 +24,15 @@ class RowLabels {
   // file, or "bias" for the last row.
   std::string label(uint32_t row) const;
 
-  // The row with this label, or Dictionary::kNone.
+  // The row with this label, or Dictionary::kNone if there is none.
   uint32_t row_of(std::string_view label) const;
 
   // Like row_of(), but also accepts a bare id, such as "17" for "user 17", if only one row has it.
   // If there is no such row, it throws an Error that suggests similar names.
   uint32_t find(std::string_view label) const;
 
-  // kin() returns the rows [begin, end) of the same kind as `row`: all users, all items, or the
-  // whole table if it is not one of users and items.
+  // kin() returns the rows [begin, end) of the same kind as `row`: all users or all items in a
+  // recommender's table, and all rows in any other table.
   struct Range {
     uint32_t begin = 0, end = 0;
   };

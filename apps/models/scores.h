@@ -48,8 +48,8 @@ struct ScoredFile {
 
 // Returns a copy of `wanted` that also writes an empty line for each line of the file that holds no
 // example, such as a comment, so that output and input stay aligned. JSON output gets no empty
-// lines. `gaps` lists those lines and must outlive the result. Lines that the output has not
-// reached yet may be added to `gaps` later.
+// lines. `gaps` lists those lines and must outlive the result. The caller may add a line to `gaps`
+// later, as long as the output has not reached that line.
 ScoreRequest with_gaps(const ScoreRequest& wanted, const Gaps& gaps);
 
 // Formats lines of output, as tab-separated numbers or as JSON objects.
@@ -85,7 +85,8 @@ using ScorePart =
     std::function<void(size_t begin, size_t end, std::string& lines, std::span<double> measured)>;
 
 // Writes the lines of `count` examples, in parts of `in_part` examples that are scored in parallel.
-// `sums` is the number of such sums that `score` computes. Returns their totals over all parts.
+// `sums` is the number of sums that `score` adds to in `measured`. Returns their totals over all
+// parts.
 std::vector<double> write_scores(size_t count, size_t in_part, size_t sums,
                                  const ScoreRequest& wanted, const ScorePart& score);
 

@@ -39,9 +39,8 @@ struct StepScaling {
 };
 
 // The factor on AdaGrad's initial sum of squared gradients. Averaging n replicas divides each one's
-// additions to these sums by n, so the initial sum is divided by n as well. Beyond 4 workers the
-// factor is n / 16, but at most 1, so that the first update is never more than 4 times as large as
-// in one process.
+// additions to these sums by n, so the factor is 1 / n up to n = 4. For more replicas it is n / 16,
+// but at most 1, so that the first update is never more than 4 times as large as in one process.
 float adagrad_initial_sum_factor(const Parallelism& parallelism);
 
 // For dense models, which change all parameters by the mean gradient of a batch. `batch` is the
@@ -55,9 +54,9 @@ StepScaling step_scaling_for_rows(const Parallelism& parallelism, uint32_t batch
                                   uint64_t examples);
 
 // For the scheme `merge`. Converts the number of uses of each row in an epoch into the number of
-// times that nodes merge it in that epoch: sqrt(uses / once), where `once` is the number of uses at
-// which a row is merged once. For a given amount of traffic, this square-root rule keeps the rows
-// freshest.
+// times that nodes combine their changes of it in that epoch: sqrt(uses / once). So a row with
+// `once` uses is combined once per epoch. For a given amount of traffic, this square-root rule
+// keeps the rows freshest.
 std::vector<float> merges_for(std::vector<float> uses, float once);
 
 // The sentence that apply_step_scaling() returns. `set` is the batch size before scaling.

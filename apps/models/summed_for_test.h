@@ -19,7 +19,7 @@ namespace hemiola {
 // One worker's access to the model's rows (core/parameters.h describes the methods). rows() returns
 // pointers into the worker's own copy, of which only the first table is synchronised. Direct access
 // to a whole table, prefetching and the sampling of random rows are not provided. latches() returns
-// the locks of a table's rows.
+// the locks of a table's rows, which are turned off because only one thread uses each copy.
 class SummedParameters : public Parameters {
  public:
   // What all workers share.

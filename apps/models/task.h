@@ -55,9 +55,9 @@ class Task {
   // partitions (groups of rows) move to the node that needs them next. The task must then have a
   // single table, whose rows are of several kinds, such as users and items. This method returns for
   // each kind how its rows are divided into partitions, and a block needs one partition of each
-  // kind. In place of the declared table, train() and evaluate() then access one table for each
-  // kind, in which a whole partition is one row. Partitions of the first kind seldom move between
-  // nodes. The result is empty under other schemes.
+  // kind. train() and evaluate() then do not see the declared table. They see one table for each
+  // kind, and each row of such a table holds a whole partition. Partitions of the first kind seldom
+  // move between nodes. The result is empty under other schemes.
   virtual std::vector<RowPartitions> partitions() const { return {}; }
 
   // For each table, what its rows stand for, such as users followed by items. Training that resumes
@@ -85,8 +85,9 @@ class Task {
   // `workers`, because each node computes it separately.
   virtual BlockPlan plan(uint32_t workers) const = 0;
 
-  // Trains on one block: reads rows, changes them in place, and calls params.step() after each
-  // batch. `work` names the block, and `params` gives access to the tables.
+  // Trains on one block: reads rows, changes them in place, and after each batch calls
+  // params.step(), which ends the training step and may wait for other workers. `work` names the
+  // block, and `params` gives access to the tables.
   virtual LossSum train(const Work& work, Parameters& params) const = 0;
 
   // A hook does maintenance on the tables while nobody trains (core/work.h). Hook::When names the

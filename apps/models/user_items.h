@@ -69,9 +69,9 @@ class UserItems : public Predictor {
   const char* score_name() const override { return stars_ ? "rating" : "score"; }
   // `parts` is a user's name, optionally followed by an item's name. For a user, returns the `top`
   // best items. It leaves out those that the user has already rated or clicked, and also the item
-  // with the user's own name, since items may be users too, such as friends. For a user and an
-  // item, returns their score. An unknown name is an error here, because a person who asks a single
-  // question has probably mistyped.
+  // with the user's own name if is_same() takes the two for one person, as when recommending
+  // friends. For a user and an item, returns their score. An unknown name is an error here, because
+  // a person who asks a single question has probably mistyped.
   std::vector<Answer> answer(std::span<const std::string> parts, uint32_t top) override;
 
   // Returns the best items of each user, several times faster than one query after another. An
@@ -83,8 +83,8 @@ class UserItems : public Predictor {
   // Writes the score of each line of a file; `wanted` names the file and receives the output.
   // Evaluates the scores as predictions of the file's ratings, and puts the metrics into `scored`.
   // `columns` says which columns held the user, the item and the rating in the training data.
-  // Returns the file's ratings with this model's ids; unknown users and items get ids from users()
-  // and items() on.
+  // Returns the file's ratings with this model's ids; the ids of unknown users start at users(),
+  // and those of unknown items at items().
   Ratings score(const ColumnNames& columns, const ScoreRequest& wanted, ScoredFile& scored) const;
 
   const KnownItems& known() const { return known_; }  // what each user rated or clicked
@@ -96,7 +96,8 @@ class UserItems : public Predictor {
 
  private:
   // Whether anything was learnt about the user or item, either in the training run that saved the
-  // model or in an earlier one that it continued.
+  // model or in an earlier one that it continued. Always true if the model was saved without the
+  // list of what each user rated or clicked.
   bool knows_user(uint32_t user) const {
     return !known_.available() || known_.has_user(user) || user >= kept_users_;
   }

@@ -1,5 +1,5 @@
-// Small training programs for the tests of `hemiola sim RUN`, the command that predicts how fast a
-// finished training run would be on other machines.
+// Small training programs for the tests of `hemiola sim RUN`, the command that predicts how fast
+// the finished training run RUN would be on other machines.
 //
 // A test runs one of these programs in the simulator, and makes a prediction for other machines
 // from the *record* of that run (its measurements of time and traffic). It then runs the same
@@ -25,9 +25,9 @@ namespace hemiola::whatif {
 // and a mini-batch in the other programs. Each example takes 1 ms, so this takes 10 ms.
 inline constexpr size_t kExamplesPerStep = 10;
 inline constexpr uint32_t kMicroBatchesPerBatch = 6;
-// The size of the dense model. For a model of this size, a prediction simulates a smaller model and
-// counts each of its bytes several times (Simulation::Miniature), so the tests cover that mechanism
-// too.
+// The size of the dense model. For a model of this size, a prediction simulates a smaller model
+// whose floats each cost the time of several (Simulation::Miniature), so the tests cover that
+// mechanism too.
 inline constexpr size_t kParameters = 70'000;
 inline constexpr double kOptimizerSeconds = 3e-3;  // for one update of the dense model
 

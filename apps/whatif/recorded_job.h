@@ -1,4 +1,4 @@
-// Predicts the throughput that an earlier training job would reach with other nodes, other links or
+// Predicts the throughput that an earlier training job would reach on a different cluster or with
 // another *scheme* (method of synchronising the model), by simulating the job itself. The input is
 // the job's *record*, the file of settings and measurements that it has written.
 //

@@ -45,8 +45,8 @@ struct Machines {
 };
 
 // Predicts the examples per second of the whole job, among other figures. Equal arguments give
-// equal results. Throws Error if the job cannot use the scheme, or if a few of its cycles have too
-// many steps to be simulated.
+// equal results. Throws Error if the job cannot use the scheme, or if its cycles are so long that
+// the simulation would take too many steps.
 Throughput replay(const RunProfile& job, const Scheme& scheme, const Machines& machines,
                   const Costs& costs);
 

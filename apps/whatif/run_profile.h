@@ -8,7 +8,8 @@
 // local SGD) starts with synchronous steps, and all schemes that average the workers' copies of the
 // model end by taking the mean of all copies. So the figures come from the *steady part*, in which
 // about the middle three quarters of the examples were trained. If the run has two or more epochs,
-// the steady part lasts for a whole number of them, so it includes their ends.
+// the steady part lasts for a whole number of them, so it includes the synchronisation at the end
+// of an epoch.
 #pragma once
 
 #include <cstdint>

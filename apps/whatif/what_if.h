@@ -3,19 +3,19 @@
 // based on the run's *record*, the file with its settings and measurements.
 //
 // The record has the computing times and the size of the model, but not the CPU time that a message
-// costs. So the run is first *replayed* as it was, that is, simulated with a stand-in program that
-// takes the recorded times (replay.h). The cost of a message is chosen such that the replay has the
-// measured throughput. Then every scheme that the job can use is replayed on the machines in
-// question:
+// costs. So the run is first *replayed* as it was, that is, simulated with a stand-in program whose
+// steps last as long as the recorded ones (replay.h). The cost of a message is chosen such that the
+// replay has the measured throughput. Then every scheme that the job can use is replayed on the
+// machines in question:
 //
 //   const Answer answer = what_if(record::read_record("runs/train/3"), {.nodes = 16});
 //   print(answer.ranking[0].scheme.name, answer.ranking[0].throughput.examples_per_second);
 //
 // Three schemes cannot be replayed: "rotate", which moves groups of parameters to the node that
-// needs them, "merge", a local SGD that combines frequently used parameters more often, and
-// "shared", in which the threads of one process update the same memory. If the run has trained one
-// of Hemiola's built-in models under such a scheme, the real training code is run on simulated
-// nodes instead (recorded_job.h), provided that the training data are still there.
+// needs them, "merge", a local SGD that synchronises frequently used parameters more often than
+// others, and "shared", in which the threads of one process update the same memory. If the run has
+// trained one of Hemiola's built-in models under such a scheme, the real training code is run on
+// simulated nodes instead (recorded_job.h), provided that the training data are still there.
 //
 // The answer is about time only. The schemes also differ in how much they learn from an example.
 #pragma once
@@ -41,9 +41,9 @@ struct Question {
   // Maps a node's number to its slowdown: its time for a step, divided by that of the recorded node
   // of median speed (RunProfile::typical_node()).
   std::map<uint32_t, double> slow_nodes = {};
-  // Settings of the configuration's section [sync], as "key=value". Each value of sync.scheme adds
-  // a scheme to those that are compared, and the other settings apply to these added schemes. If
-  // there is no sync.scheme, the recorded scheme is added with these settings.
+  // Settings of the configuration's section [sync], as "key=value". Each "sync.scheme=..." adds a
+  // scheme to the comparison; if there is none, the recorded scheme is added. All other settings
+  // apply only to the added schemes.
   std::vector<std::string> settings = {};
 };
 

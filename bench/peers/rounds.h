@@ -19,8 +19,8 @@ struct Rounds {
 };
 
 // How many rounds to time for a buffer of `bytes` bytes. It depends only on that size, so that all
-// nodes run the same number of rounds. The rounds together reduce about 256 MiB, where each counts
-// as 64 KiB more than its buffer, but there are at least 11 and at most 500.
+// nodes run the same number of rounds. The number is 256 MiB / (bytes + 64 KiB), but at least 11
+// and at most 500.
 inline size_t rounds_for(size_t bytes) {
   const size_t wanted = (size_t{256} << 20) / (bytes + (64 << 10));
   return std::clamp<size_t>(wanted, 11, 500);

@@ -136,8 +136,8 @@ inline void bare_pair(Over over, Cores cores, const std::function<void(BareSocke
 
 // Runs node 0 here, with `near` as its worker, and node 1 in a child process, with `far`. A
 // WorkerPort is a worker's interface to its node. The nodes do not train. They run the minimal
-// state machines of net/toy.h, which only connect, echo messages and end the job. `tls` says
-// whether to encrypt.
+// state machines from net::toy_core(), which only connect, echo messages and end the job. `tls`
+// says whether to encrypt.
 inline void node_pair(Over over, Cores cores, net::TlsSettings::Use tls,
                       const std::function<void(WorkerPort&)>& near,
                       const std::function<void(WorkerPort&)>& far) {

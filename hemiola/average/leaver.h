@@ -15,7 +15,7 @@ namespace hemiola {
 class AverageLeaver : public StateMachine {
  public:
   // `replicas` are those of this node's workers, and must outlive this object.
-  // REQUIRES: this node is leaving (replicas.place().leaves()).
+  // REQUIRES: this node is leaving, that is, replicas.place().leaves() is true.
   explicit AverageLeaver(ReplicaSet& replicas)
       : self_(replicas.place().self),
         streams_(replicas.place().parties(), 0, Kind::average_acked),
@@ -30,8 +30,8 @@ class AverageLeaver : public StateMachine {
  private:
   const NodeId self_;
   // Delivers messages reliably and in order, between all remaining and leaving nodes, whose number
-  // is parties(). It starts with 0 messages exchanged, and Kind::average_acked is the message type
-  // of its acknowledgements.
+  // is parties(). The argument 0 is the number of messages exchanged so far, and
+  // Kind::average_acked is the message type of its acknowledgements.
   Streams streams_;
   MeanAtStart mean_;  // this node's part in computing the mean of all replicas
 };

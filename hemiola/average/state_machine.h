@@ -10,7 +10,8 @@
 //   worker, which continues from the averaged values.
 // - The end of a pass over the data. A worker that has no work left posts an IdleCall and is
 //   then *idle*. The pass ends when all workers of the job are idle and no message is in flight.
-// - The exact mean of all replicas (MeanCall), which is the model that is evaluated and saved.
+// - The *exact mean* (MeanCall), an all-reduce over all replicas. Its result is the model that is
+//   evaluated and saved.
 // - Reliable delivery. All messages go through core/streams.h, so each arrives once and in order.
 //
 // When the membership (the set of nodes) changes, the replicas are kept and a new state machine is
@@ -48,10 +49,10 @@ class AverageStateMachine : public StateMachine {
   // if its options are inconsistent.
   explicit AverageStateMachine(ReplicaSet& replicas, bool membership_changed = false);
 
-  // Turns each replica into a self-contained model, from which the next state machine can start. To
-  // do so it applies state that only the strategy knows, such as the weights of the push-sum
-  // algorithm and compression errors that have not been sent yet. Called before the membership
-  // changes, while no worker runs.
+  // Folds the state that only the strategy knows into the replicas, so that the next state machine
+  // can start from the replicas alone. Examples are the weights of the push-sum algorithm and the
+  // residuals of compression with error feedback. Called before the membership changes, while no
+  // worker runs.
   void prepare_handover();
 
   // Handles one event, such as a message, a timer or a call. `out` collects the effects, such as
@@ -89,9 +90,8 @@ class AverageStateMachine : public StateMachine {
   // Begins the exact mean once all workers of this node have asked for it.
   void try_mean(Outbox& out);
   // These complete the workers' MeanCalls: end_mean() after the all-reduce mean_, and end_merge()
-  // after Strategy::merge_all(). The scheme `merge`, a variant of local SGD, calls merge_all()
-  // instead of computing the mean. That function combines the changes that the nodes have made to
-  // their replicas.
+  // after Strategy::merge_all(), which combines the changes that the nodes have made to their
+  // replicas. It replaces the all-reduce under the scheme `merge`, a variant of local SGD.
   void end_mean(Outbox& out);
   void end_merge(Outbox& out);
   // These begin and complete the exact mean of borrowed replicas, which overwrites them.

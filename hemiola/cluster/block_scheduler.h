@@ -6,7 +6,7 @@
 //
 //  - The blocks may form a grid in which those of the same row or column update the same
 //    parameters, as in matrix factorisation. The class Grid (grid.h) then chooses the block. Only
-//    in this case may a worker get no block although some are left.
+//    with a grid can a worker be refused a block while some are left.
 //  - If a block should go to the same node in every pass (BlockPlan::stays), block b belongs to
 //    node b mod N of the N nodes. A node that has finished its own blocks takes the last ones of
 //    another node.
@@ -67,7 +67,7 @@ class BlockScheduler {
   // may be longer than `most`.
   std::vector<uint32_t> several(WorkerId worker, uint32_t pass, uint64_t seed, uint32_t holds,
                                 uint32_t most);
-  // Whether blocks are left. REQUIRES: some worker has not yet asked for a later pass.
+  // Whether blocks are left. REQUIRES: not all workers have moved on to later passes.
   bool any_left(uint32_t pass) const;
 
  private:

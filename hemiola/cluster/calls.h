@@ -54,8 +54,8 @@ struct NextBlock : ClusterCall {
   uint32_t most = 1;   // the largest number of blocks that it takes at once
   // The blocks that it has finished since its last call, each with results such as its loss.
   std::vector<BlockDone> done;
-  // If this is set on the leader, no worker gets another block until all have tried to close the
-  // pass. The pass then stays open and the workers may continue it, for example after a checkpoint.
+  // If this is set on the leader, no worker gets another block until all have called Reduce. The
+  // pass then stays open and the workers may continue it, for example after a checkpoint.
   bool pauses = false;
 
   std::vector<uint32_t> blocks;  // out: the numbers of the assigned blocks
@@ -79,9 +79,9 @@ struct Reduce : ClusterCall {
   bool cut = false;                // this worker was refused a block of the pass
   std::vector<BlockDone> done;     // as in NextBlock
   std::vector<double> values;      // in: this worker's values; out: the sum
-  // The restart points made since the previous pass. A restart point is a saved state of the user's
-  // training program within one of its loops. A process that replaces a failed one can continue the
-  // loop from there (progress_log.h). The points are kept only if the call closes a pass, and only
+  // The restart points made since the previous pass. A restart point holds the variables of a loop
+  // in the user's training program, from which a process that replaces a failed one can continue
+  // that loop (progress_log.h). The points are kept only if the call closes a pass, and only
   // worker 0's are sent, because all workers make the same ones.
   std::vector<RestartPoint> restart_points;
 

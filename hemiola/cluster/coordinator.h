@@ -55,9 +55,10 @@ class Coordinator {
   // All members before this node have failed, so it takes their place. exclude() must follow.
   void take_over(const Membership& membership, Duration elapsed, Instant now);
   // When links between nodes fail, a *roll call* asks all members which of their links work
-  // (roll_call.h). Call this when a roll call begins, and if the nodes that it would keep are too
-  // few for a quorum. No membership is proposed until exclude() is called, because a minority must
-  // not gain a quorum by admitting new nodes or by removing old ones after a timeout.
+  // (roll_call.h). Call this when a roll call begins. Also call it if the nodes that the roll call
+  // would keep lack a quorum, which is at least half of the members that may still be running. No
+  // membership is proposed until exclude() is called, because a minority must not gain a quorum by
+  // admitting new nodes or by removing old ones after a timeout.
   void hold_membership() { planner_.set_held(true); }
   // Takes the result of a roll call: the nodes to remove, and why. This node may be among them. The
   // result replaces earlier ones that are not yet part of a stored membership.

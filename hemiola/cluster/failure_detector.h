@@ -20,7 +20,7 @@ namespace hemiola {
 // heartbeats; heartbeat_plan.h decides which do.
 enum class Expectation : uint8_t {
   heartbeats,  // regularly; a long silence is a failure
-  answer,      // to a probe (a single ping); without one the peer is overdue, but has not failed
+  answer,      // to a probe (a single ping); its absence counts only for is_overdue()
   nothing
 };
 
@@ -46,7 +46,8 @@ struct SilenceVerdict {
 // function. If `options.on_silence` is OnSilence::remove, silent peers are dropped from the job.
 // The silence that counts as a failure is then several times the longest recent gap between the
 // peer's heartbeats, but at least 2 s and at most `options.silence_limit`. It thus adapts to the
-// load of machines and links, and needs no tuning.
+// load of machines and links, and needs no tuning. With OnSilence::end the limit is always
+// `options.silence_limit`, and with OnSilence::wait there are only warnings.
 SilenceVerdict judge_silence(NodeId peer, const PeerHistory& history, Instant now,
                              const ClusterOptions& options);
 

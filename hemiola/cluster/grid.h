@@ -99,7 +99,7 @@ class Grid {
   // them soon. `away` holds the nodes that will take no more blocks in this pass.
   std::optional<uint32_t> take(Left& left, NodeId node, std::optional<uint32_t> last,
                                const NumberSet& away);
-  // The same for a stripe, whether or not its columns are in use. It has about `blocks` blocks,
+  // The same for a stripe, whose columns other workers may be using. It has about `blocks` blocks,
   // within limits on its number of columns. The blocks of a column are consecutive.
   std::vector<uint32_t> take_stripe(Left& left, NodeId node, uint32_t blocks,
                                     const NumberSet& away);
@@ -120,7 +120,7 @@ class Grid {
   };
   using Cell = BySide<uint32_t>;  // the numbers of a block's groups
 
-  // Of the free groups in `near` whose intersection with `group` is a block that is left, returns
+  // Considers the free groups in `near` that share an unassigned block with `group`, and returns
   // the one with the most examples left. `group` is of kept_side_. Here and in choose_free(),
   // `near` holds the groups of changing_side_ among which the worker may choose.
   std::optional<uint32_t> fullest(const Left& left, uint32_t group, const NumberSet& near) const;
@@ -145,11 +145,12 @@ class Grid {
                                   std::optional<uint32_t> last) const;
   // The rows that a node may take from other nodes: from those in `away`, and from those that have
   // much left and whose speed (see taken_by_node_) is below `slower_than`. `own` is the speed of
-  // the taking node. The faster it is than the other node, the fewer examples a row must have left
-  // to be worth taking.
+  // the taking node. A row is worth taking only if it has enough examples left, and that threshold
+  // is lower if its node is slower than the taking one.
   NumberSet rows_to_take(const Left& left, const NumberSet& away, double own,
                          double slower_than) const;
-  // Looks for a block in the rows `near`, although one or both of its groups are in use.
+  // Looks for a block although one or both of its groups are in use. Here `near` holds the rows
+  // among which the worker may choose.
   std::optional<Cell> choose_shared(const Left& left, const NumberSet& near) const;
   // Whether this group of kept_side_ has a block left whose other group is at the same node.
   bool needed_where_it_is(const Left& left, uint32_t group) const;

@@ -21,8 +21,9 @@ namespace hemiola {
 // 5 of the data to worker 3 in the first pass over the data.
 std::string describe(Kind kind, const Bytes& body);
 
-// What must hold whatever the order of events. The harness calls these functions to report what has
-// happened. Those that return a string describe the first violation, or return "".
+// Checks that nodes agree on memberships and sums, start only when connected, and learn of the end
+// at most once, and that no block is assigned twice in a pass. The harness calls these functions to
+// report what has happened. Those that return a string describe the first violation, or return "".
 class Invariants {
  public:
   // The node's process has started.
@@ -58,7 +59,8 @@ class Harness {
   void start(uint32_t node);
   void start_all();
 
-  // Delivers the next event of one connection, chosen by `random`. Returns false if there is none.
+  // Delivers the next event of one connection, chosen by `random`: a message, or the news that the
+  // connection has opened or failed. Returns false if there is none.
   bool deliver_one(Random& random);
   void deliver_all();
   // Moves the clock, fires timers in order and delivers all that follows.

@@ -9,7 +9,7 @@
 //    So it notices any node that stops, and all notice if it stops itself.
 //  - In a calm job each other node *probes* a few members with each heartbeat, in turn: it asks
 //    them for an answer. So every open link is tested in both directions from time to time.
-//  - A probe that stays unanswered is no failure, because it may wait behind data on a slow link.
+//  - An unanswered probe does not count as a failure, as it may wait behind data on a slow link.
 //    The node only reports the link to the leader as overdue.
 //  - If any link is overdue or has failed, the leader's heartbeats put the job on alert. A node
 //    that misses the leader's heartbeats goes on alert by itself.
@@ -19,9 +19,9 @@
 //    not needed yet (peer_connections.h).
 //
 // A node therefore judges a link as failed only while all nodes send heartbeats on all links, and
-// the decision of who is removed (roll_call.h) has the same evidence as in a small job. What
-// differs is the delay until a silent link between two healthy nodes is noticed: up to one round of
-// probes, which takes a second for each 16 members.
+// nodes are removed (roll_call.h) on the same evidence as in a small job. What differs is the delay
+// until a silent link between two healthy nodes is noticed: up to the time in which every link is
+// probed once, which is a second for each 16 members.
 #pragma once
 
 #include <algorithm>

@@ -48,9 +48,9 @@ class History {
   // Sets the counts of the rows that were recovered before the job resumed from a checkpoint.
   void resume_with(const RowsRecovered& rows) { counts_.rows = rows; }
 
-  // How long the job had run, since its very first start, when it resumed from a checkpoint. In the
-  // History that is saved with a checkpoint in the middle of a pass over the data, it is how long
-  // the job had run when that checkpoint was taken.
+  // The job's running time, counted from its very first start, when it resumed from a checkpoint.
+  // A checkpoint in the middle of a pass over the data saves a History in which this is the running
+  // time at that checkpoint.
   Duration resumed_at;
 
   // Adopts another node's history if it is more recent.

@@ -1,6 +1,6 @@
 // Tracks the failed links (connections) between the members of a fault-tolerant training job. The
-// *membership* is the list of the job's nodes, longest-serving first. The first node in that list
-// decides who is removed, and so does any node that can reach none of those before it. The deciding
+// *membership* is the list of the job's nodes, longest-serving first. A node decides who is removed
+// if it is the first in that list, or if it can reach none of the nodes before it. The deciding
 // node holds a *roll call* (roll_call.h), in which it asks all members which of their links work.
 //
 // This class sends nothing itself. The cluster state machine, which manages the membership, calls
@@ -37,8 +37,8 @@ class LinkMonitor {
   NodeId most_senior_reachable() const;
 
   // Call this just before the membership is replaced by `next`. `connected` has the peers to which
-  // this node has a connection. In a large job, links that do not involve the first member are
-  // opened only when they are needed.
+  // this node has a connection. In a large job (by default, more than 8 nodes), links that do not
+  // involve the first member are opened only when they are needed.
   void change_membership(const Membership& next, const std::set<NodeId>& connected,
                          bool is_large_job, Instant now);
   // Records the list of bad links (failed, missing heartbeats, or not connected yet) in a member's

@@ -36,6 +36,7 @@ class MemberLinks {
   // member's process has ended.
   enum class Cause : uint8_t {
     not_opened,  // the link is being opened on demand; the member may be training all the same
+    // The link was to be opened when the membership changed, but no connection has been made yet.
     never_connected,
     silent,   // the member has sent nothing for too long
     broken,   // the connection timed out or failed at this end
@@ -73,8 +74,8 @@ class MemberLinks {
 
   // Notes that this node does not hear the member, unless stronger evidence is known already.
   void lose(NodeId member, Cause cause, const std::string& why, Instant now);
-  // A connection was made. If it replaces a lost one, only a heartbeat shows whether the same
-  // process is at the other end.
+  // A connection was made. If an earlier one had failed, the member stays lost until restore(),
+  // because only a heartbeat shows whether the same process is at the other end.
   void connected(NodeId member);
   // Call this when the member is heard and has the same membership as this node. True if it counted
   // as lost until now.

@@ -68,8 +68,8 @@ class MembershipPlanner {
   // exclusion.
   void mark_excluded(NodeId node);
   bool is_excluded(NodeId node) const { return excluded_.contains(node); }
-  // Cancels the removal of every excluded node that is not a key of `nodes`. That map has the nodes
-  // that are now to be removed, each with the reason.
+  // `nodes` has the nodes that are now to be removed, each with the reason. Cancels the removal of
+  // every other excluded node.
   void retract_exclusions_except(const std::map<NodeId, std::string>& nodes);
   // Messages of the node may have been lost under this membership. Its later messages must be
   // ignored, and a new membership follows even if it has the same members.

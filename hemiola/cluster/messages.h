@@ -8,10 +8,10 @@
 // repeats the cycle or End ends the job.
 //
 // A *pass* visits each *block* (part) of the training data once, usually as one epoch. Passes are
-// numbered, and any other operation that all workers do together, such as a barrier, counts as a
-// pass without blocks. A pass ends (is *closed*) with a *Reduce call*, in which all workers sum a
-// few numbers; successive such sums are numbered as *rounds*. An *instance* is a number that
-// identifies one process, and so tells a restarted node from its predecessor.
+// numbered, and a collective operation of the training program, such as a barrier, counts as a pass
+// without blocks. A pass ends (is *closed*) with a *Reduce call*, in which all workers sum a few
+// numbers; successive such sums are numbered as *rounds*. An *instance* is a number that identifies
+// one process, and so tells a restarted node from its predecessor.
 //
 // decode() returns nullopt unless the bytes are exactly one message of that type. It checks only
 // the form; the receiver must check that the content makes sense.
@@ -36,10 +36,10 @@ struct DataFingerprint {
   uint64_t digest = 0;
   uint64_t examples = 0;  // training examples in one epoch
   // A node runs each of its protocols, such as that of the parameter server, as a state machine.
-  // This many of them keep the model. Before work starts, each must report that workers can use its
-  // parameters (ClusterOptions::state_machines). The field is set if the node has chosen how to
-  // synchronise the model only after loading its data, and shows whether two nodes have chosen
-  // differently.
+  // This is the number of those that store model parameters, or 0 if it is not known. It depends on
+  // how the model is synchronised, which a node may choose only after loading its data, so nodes
+  // compare it to detect different choices. Before work starts, each of these state machines must
+  // report that workers can use its parameters (ClusterOptions::state_machines).
   uint64_t state_machines = 0;
 };
 
@@ -67,10 +67,10 @@ struct Join {
 
 // leader → all: the membership, as encode_membership() writes it (core/membership.h).
 
-// node → leader: the node has the links that it needs, and has its part of the model. The message
-// carries its record of finished work (`progress_log`), the number of blocks that its workers had
-// received but not finished when the membership changed (`blocks_again`), and how many of the
-// failed nodes' rows of parameters it has recovered (`rows`).
+// node → leader: the node has the links that it needs, and workers can use the parameters that it
+// stores. The message carries its record of finished work (`progress_log`), the number of blocks
+// that its workers had received but not finished when the membership changed (`blocks_again`), and
+// how many of the failed nodes' rows of parameters it has recovered (`rows`).
 // leader → all (as Start): all nodes are ready, and work continues from this progress log.
 struct Ready {
   ProgressLog progress_log;
@@ -90,7 +90,7 @@ using Start = Ready;
 enum class Reception : uint16_t {
   good,
   opening,     // the link is opened on demand (peer_connections.h), and is not open yet
-  connecting,  // the two have only just met in a membership, and have no connection yet
+  connecting,  // the first connection between the two is still being made
   overdue,     // some heartbeats are missing
   failed       // the connection broke, could not be made, or has been silent for too long
 };

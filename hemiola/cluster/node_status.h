@@ -51,7 +51,7 @@ class NodeStatus {
   //   links            the state of this node's connections
   //   roll_call        asks the receiver to reply at once with a heartbeat of its own
   //   answers          in such a reply, the number of the heartbeat that asked for it
-  //   alert            the leader suspects a failure, so all connections must carry heartbeats
+  //   alert            the leader wants heartbeats on all connections, not only on some
   //   opens_all_links  the leader tells the nodes to open the connections that they lack
   Heartbeat next_heartbeat(bool with_leader_status) {
     Heartbeat heartbeat = with_leader_status ? leader_status_ : Heartbeat{};

@@ -13,10 +13,10 @@ namespace hemiola {
 // What to do about a connected but silent peer: wait and log it, end the job, or drop the peer.
 enum class OnSilence : uint8_t { wait, end, remove };
 
-// Where the membership (the list of the job's nodes) is stored, so that it changes only by
-// compare-and-swap: in the leader, which is the first of these nodes and whose failure then ends
-// the job, or in a membership store outside of the nodes (etcd, or a service of the process that
-// has started the nodes).
+// Where the membership (the list of the job's nodes) is stored; it changes only by
+// compare-and-swap. With `leader` it is in the leader, the first node of the list, whose failure
+// then ends the job. With `store` it is in a membership store outside of the nodes (etcd, or a
+// service of the process that has started the nodes).
 enum class MembershipStorage : uint8_t { leader, store };
 
 // Deliberate defects, which tests enable to show that their checks would detect them. Blocks are
@@ -33,7 +33,7 @@ enum class ClusterSabotage : uint8_t {
   // The leader ends a pass over the data while reports of finished blocks are still in flight.
   closes_pass_early,
   never_opens_all,  // a large job chooses whom to remove without testing its unopened links
-  never_probes,     // a large job that is not on alert tests only the leader's links
+  never_probes,     // a large job that is not on alert tests only links to the leader
   never_alerts      // the leader of a large job never puts it on alert
 };
 
@@ -94,8 +94,9 @@ struct ClusterOptions {
   // How long a failed link may take to recover if both its ends are running.
   Duration link_patience = seconds(1);
   Duration connect_patience = seconds(10);  // how long the first connection to a peer may take
-  // How many of this node's other state machines, such as that of the parameter server, keep the
-  // model. Before work starts, each must report that workers can use its parameters.
+  // How many of this node's other state machines, such as that of the parameter server, hold
+  // parameters of the model. Before work starts, each must report that workers can use its
+  // parameters.
   uint32_t state_machines = 0;
   // The node is still loading its training data when it starts, and signals with a Prepared event
   // that it has finished.

@@ -36,8 +36,8 @@ struct BlockDone {
 
 // The state from which a replacement process continues a loop of the user's program.
 struct RestartPoint {
-  // A loop whose number is at least this is nested in one iteration of another loop. Its restart
-  // point is dropped when the outer loop records a later one.
+  // Numbers from this one up identify inner loops, which run inside another loop. An inner loop's
+  // restart point is dropped when the outer loop records a later one.
   static constexpr uint32_t kFirstInnerLoop = 3u << 30;
 
   uint32_t loop = 0;  // the number that identifies the loop
@@ -90,9 +90,9 @@ class ProgressLog {
 
   // Records a finished block, unless `pass` is not the current one or the block is known already.
   void add(uint32_t pass, const BlockDone& done);
-  // Stores `point`. If the same loop already has a point, called `old` here, `point` replaces it.
-  // The log then forgets the totals, and the restart points of inner loops, for the passes in
-  // [old.pass, point.pass), and appends point.records to old.records.
+  // Stores `point`. If the same loop already has a point `old`, the new one replaces it, but keeps
+  // old.records in front of its own. For the passes in [old.pass, point.pass), the log then forgets
+  // the totals and the restart points of inner loops.
   void add(const RestartPoint& point);
   // Adds what another node knows. The log at the later pass wins; if both are at the same pass, the
   // result has the finished blocks of both.

@@ -12,20 +12,21 @@
 // These rules keep outdated or incomplete reports from evicting healthy nodes:
 //  - Whenever the set of its own failed links changes, the *caller* (the node that holds the roll
 //    call) discards earlier answers.
-//  - The caller decides at once only if nobody, itself included, hears the nodes to be removed. If
-//    some members cannot tell yet, because they are still opening their link to such a node (large
-//    jobs open links on demand), a member besides the caller must also have lost contact with it.
-//    If these conditions do not hold, the caller waits until no link has failed or recovered for
-//    the time ClusterOptions::link_patience.
+//  - The caller decides at once only if nobody, itself included, hears from the nodes to be
+//    removed. If some members cannot tell yet, because they are still opening their link to such a
+//    node (large jobs open links on demand), a member besides the caller must also have lost
+//    contact with it. If these conditions do not hold, the caller waits until no link has failed or
+//    recovered for the time ClusterOptions::link_patience.
 //  - Each node's share of the model is backed up on the next node in the membership, so removing
 //    two *neighbours* in that list loses parameters. The caller therefore also waits for that time
-//    before it removes the neighbour of a node that has just gone. Answers that were sent under the
-//    previous membership may hide that others still reach that neighbour.
+//    before it removes a node whose neighbour has left the membership since the nodes last trained.
+//    Others may still reach that node, although their answers do not show it if they were sent
+//    under the previous membership.
 //  - It does not choose between the two ends of a failed link while other links are still being
 //    opened (peer_connections.h), because those may fail too and show which end is at fault.
 //  - Before it removes both a node and the holder of its backups, it gives them 10 seconds to
-//    return. It waits equally long if a link whose state it does not know may later force it to
-//    remove such a pair.
+//    return. It waits equally long if two remaining nodes have not answered and removing either
+//    would lose parameters, because the link between them may have failed too.
 //  - One side of a network partition may continue only with a quorum: at least half of the members
 //    that may be running. Members that closed or refused their connections count as not running,
 //    but a firewall can cause the same symptoms. A side that has a quorum only because it leaves
@@ -47,8 +48,9 @@
 
 namespace hemiola {
 
-// One episode of failed links under one membership. `links` is what this node knows about the links
-// of all members. The constructor's arguments must outlive the object.
+// One roll call. It lasts until all links work again, a more senior node can be reached again, or
+// the membership changes. `links` is what this node knows about the links of all members. The
+// constructor's arguments must outlive the object.
 class RollCall {
  public:
   RollCall(const ClusterOptions& options, const Membership& membership, const MemberLinks& links)
@@ -79,7 +81,7 @@ class RollCall {
   std::set<NodeId> answered_;
   std::set<std::pair<NodeId, NodeId>> failed_links_;  // as of the last call of decide()
   Instant changed_;                                   // when any link last failed or recovered
-  bool recovering_ = false;                           // a link has recovered in this episode
+  bool recovering_ = false;                           // a link has recovered in this roll call
   // The last choice, and what it was made from. decide() is called for every heartbeat.
   std::optional<std::pair<Connectivity, Survivors>> last_choice_;
 };

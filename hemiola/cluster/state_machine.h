@@ -32,9 +32,9 @@
 // The rows of the model's parameter tables (matrices) are divided among the nodes. They are
 // *rebalanced*, so that each node owns a fair share again, only when a new membership begins. When
 // rows have been copied to the nodes that should own them (the notice RebalanceReady), the leader
-// proposes a membership with the same members. That is never urgent, so it waits during another
-// change of the membership or a shutdown, or while the membership cannot be stored. If another
-// membership begins first, the rebalancing is no longer pending.
+// proposes a membership with the same members. The leader postpones this proposal during another
+// change of the membership or a shutdown, or while the membership cannot be stored, because it is
+// never urgent. If another membership begins first, the rebalancing is no longer pending.
 //
 // The leader decides why a job ends, so that all nodes give the same reason. Other nodes report
 // what they observe and wait briefly for its answer. A node ends on its own only if it has lost the
@@ -111,7 +111,7 @@ class ClusterStateMachine : public StateMachine {
   // While this is set on the leader, nodes that ask to leave have to wait.
   void defer_departures(bool defers) { defers_departures_ = defers; }
   // Sets how to find out whether this node has joined a running job and still waits for the model.
-  // Such a node lets the others decide first who is removed (roll_call.h).
+  // Such a node delays removing members, so that one with the model can do so first (roll_call.h).
   void set_model_check(std::function<bool()> lacks_model) { lacks_model_ = std::move(lacks_model); }
   // Sets the record of finished work from which the job resumes. Call it before the first event. If
   // the node has other state machines that must be initialised before work starts
@@ -150,7 +150,8 @@ class ClusterStateMachine : public StateMachine {
     bool wanted = false;  // RebalanceReady has arrived
     int deferrals = 0;    // DeferRebalancing calls that still postpone the rebalancing
   };
-  // A failure that this node will report, or will end with, if it is still waiting at the deadline.
+  // A failure that is waiting to be reported to the leader, or for the leader's answer. At the
+  // deadline this node stops waiting: it reports the failure or, if it has done so, ends with it.
   struct PendingFailure {
     Failed failed;
     Instant deadline;
@@ -181,9 +182,10 @@ class ClusterStateMachine : public StateMachine {
   void begin(Instant now, Outbox& out);
   void tick(Instant now, Outbox& out);
   Heartbeat next_heartbeat(Instant now);
-  // Whether this node now exchanges heartbeats with all others. That is always so in a small job
-  // and on the leader. Other nodes of a large job do it only outside the phase `running`, or while
-  // some link has failed or the heartbeats on it are late.
+  // Whether this node now exchanges heartbeats with all others. That is always so, except in a
+  // *large* job: one that survives failures and has more than
+  // ClusterOptions::most_nodes_always_alert nodes. There, nodes other than the leader do it only
+  // outside the phase `running`, or while some link has failed or the heartbeats on it are late.
   bool is_on_alert(Instant now) const;
   // Tells the failure detector from whom to expect heartbeats, and returns those peers.
   std::vector<NodeId> choose_heartbeat_peers(Instant now);

@@ -29,7 +29,8 @@ class StoreMonitor {
   void on_membership_present();
   void on_membership_absent(Instant now);
   bool has_seen_membership() const { return has_seen_membership_; }
-  // True if the membership has been absent for longer than running nodes need to store it again.
+  // Running nodes write a lost membership back to the store. This is true if the membership has
+  // been absent for longer than that should take.
   bool is_membership_gone(Instant now) const;
   // Forgets since when the membership has been absent.
   void clear_absence() { absent_since_.reset(); }

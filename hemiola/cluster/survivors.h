@@ -19,12 +19,12 @@
 // only node 0 is removed.
 //
 // The deciding node has no report from the nodes that it cannot reach, so it cannot see the links
-// among them. If it removes itself and one of those links has failed, the next membership must
-// remove another node, before any row has a new backup. Two rules keep that from losing rows.
-// First, two nodes count as neighbours if they were neighbours in any membership since the nodes
-// last trained. Second, a choice is marked (waiting_may_save_rows) if it keeps two nodes that have
-// not reported, and removing either would lose rows. The deciding node can then wait, so that a
-// node with more reports decides first.
+// among them. If it removes itself and one of those links has failed, the next change of the
+// membership must remove another node, before any row has a new backup. Two rules keep that from
+// losing rows. First, two nodes count as neighbours if they were neighbours in any membership since
+// the nodes last trained. Second, waiting_may_save_rows is set if the choice keeps two nodes that
+// have not reported and that could not be removed without losing rows. The deciding node can then
+// wait, so that a node with more reports decides first.
 //
 // The survivors have a quorum if they are at least half of the members that may still be running.
 // Two halves can both have one; the service that stores the membership then accepts only the new
@@ -61,9 +61,9 @@ struct Survivors {
   // may still be running. Or rows would be lost if a link has failed that the deciding node cannot
   // see.
   bool waiting_may_save_rows = false;
-  // A removed node follows its neighbour of an earlier membership out of the job: that neighbour is
-  // removed too, or has gone since the members last trained. That also loses rows. False if two
-  // current neighbours are removed.
+  // True if a removed node was, in an earlier membership, the neighbour of a node that is removed
+  // too or has gone since the members last trained. That also loses rows. False if two current
+  // neighbours are removed.
   bool follows_its_neighbour = false;
   uint32_t staying = 0;           // members that are not removed
   uint32_t possibly_running = 0;  // members that are not known to have ended
@@ -74,8 +74,8 @@ struct Survivors {
 Survivors choose_survivors(const Membership& membership, const Connectivity& known);
 
 // Fills in `staying` and `possibly_running` for a given choice. Nodes that are leaving the job
-// gracefully are not members, but still have their rows, so they count if the members alone have no
-// quorum.
+// gracefully are not members, but still have their rows, so both numbers include them if the
+// members alone have no quorum.
 Survivors count_survivors(const Membership& membership, const std::set<NodeId>& removed,
                           const std::set<NodeId>& ended);
 

@@ -31,11 +31,12 @@ struct Verdict {
 };
 
 // The node `from` reports the failure in the message `failed`, and the node `judge` decides. If a
-// link broke, or a node was silent or sent an invalid message, the reason names `from` as the
-// witness only if it differs from `judge`.
+// link broke, or a node was silent or sent an invalid message, the reason says that `from` observed
+// this only if `from` differs from `judge`.
 Verdict judge_failure(const Failed& failed, NodeId from, NodeId judge);
 
-// True if machines or links have failed rather than the job, so that it may succeed when restarted.
+// True if a link broke or a node was silent or unreachable, so that the job may succeed when
+// restarted. False if a worker or a node reported an error of its own, or a message was invalid.
 bool is_retryable(const Failed& failed);
 
 // Describes how the training data of `node` differ from those of `self`, given their fingerprints

@@ -68,9 +68,9 @@ class WorkCoordinator {
   // Returns true once all workers have finished.
   bool on_finished(WorkerId worker, Instant now);
 
-  // Interrupts the current pass by refusing requests for blocks. Workers that get no block try to
-  // end the pass, which they do by contributing to a sum, and the pause lasts until that sum is
-  // complete. That sum ends the pass only if no worker was refused while blocks were left.
+  // Interrupts the current pass, for example for a checkpoint, by refusing requests for blocks. A
+  // worker that gets no block contributes to the sum that normally ends a pass. The pause lasts
+  // until that sum is complete. If a worker was refused while blocks were left, the pass goes on.
   void pause() { paused_ = true; }
   // Assigns no more blocks, under this membership or a later one, so that the workers finish.
   void stop(Outbox& out);

@@ -5,7 +5,8 @@
 // Most calls become a message to the leader, the node that coordinates the job, and stay pending
 // until its answer arrives. The log is kept up to date from the blocks (parts of the training data)
 // that workers finish, and from the results that the leader sends after each *pass*, which is one
-// loop over all blocks, such as an epoch.
+// loop over all blocks, such as an epoch, or another call that all workers make together, such as a
+// barrier.
 #pragma once
 
 #include <map>

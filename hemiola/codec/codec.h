@@ -6,7 +6,8 @@
 //
 //   none       the floats as they are
 //   bf16       each value as a bfloat16
-//   quantise   each value rounded at random to a few bits, with one scale per *bucket* of values
+//   quantise   each value rounded at random to a few bits, with one scale per *bucket*, a range
+//              of consecutive values
 //   topk       only the values of largest magnitude
 //   sign       one bit per value, times the mean magnitude of its bucket
 //   lowrank    two low-rank factors of each matrix in the vector (PowerSGD)

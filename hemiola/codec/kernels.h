@@ -42,7 +42,7 @@ struct CodecKernels {
   static const CodecKernels plain, baseline, avx2, avx512;
 
   // Stochastic rounding: the code of x is the signed integer just below or above x / step, drawn so
-  // that its expectation is x to within 2^-24 of a step. The random numbers depend only on the seed
+  // that its expectation is x / step to within 2^-24. The random numbers depend only on the seed
   // `key` and the value's index. The step is max(largest magnitude, 2^-100) / (2^(bits-1) - 1). It
   // is 0 if all values are 0, and NaN if one is not finite.
   void (*quantise)(const float* x, size_t n, unsigned bits, size_t bucket, uint64_t key,

@@ -5,8 +5,8 @@
 // size. `bf16` rounds each value to 8 significant bits. `quantise(B)` rounds each value to the
 // nearest multiple of a unit, which is the smallest power of two for which no value of the row
 // exceeds 2^(B-1) - 1 units in magnitude. A row may end with optimiser state, such as AdaGrad's
-// sums. Both codings send that as bf16 rounded towards zero, so that a growing sum is never
-// overestimated and small sums are not lost next to large ones.
+// sums. Both codings send that as bf16, so that small sums are not lost next to large ones. They
+// round it towards zero, so that a growing sum is never overestimated.
 //
 // The codings are deterministic and equal on every machine, so the sender knows exactly what the
 // receiver gets. Nodes cache the rows that other nodes store: they *fetch* a row, change their

@@ -33,8 +33,8 @@ struct Flags {
   // Whether the user has specified `run_folder`. If so, this node uses it even if other nodes have
   // chosen a different one.
   bool folder_is_explicit = false;
-  // The run's random id, by which a node recognises the run's folder. It is empty if no folder has
-  // been created for the run, or if this node has not been told of it yet.
+  // The run's random id, which is also stored in its folder so that nodes can recognise the folder.
+  // It is empty if no folder has been created for the run, or if this node does not know it yet.
   std::string run_id;
   // An error message if the run cannot begin. Nodes that join a running job ignore it.
   std::string refusal;

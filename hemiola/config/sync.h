@@ -48,8 +48,8 @@ struct SyncOptions {
   // Whether the scheme averages replicas of the whole model instead of sharing rows of tables.
   bool averages() const { return scheme->average.has_value(); }
   // Whether whole partitions (groups of rows) move to the node that works on them next (the
-  // placement "rotate"). If `placements` has entries, only they count, and the result is whether
-  // any of them is "rotate". That is accurate for a model with one table; with more, ask
+  // placement "rotate"). If `placements` has entries, it ignores `placement` and returns whether
+  // any entry is "rotate". That is accurate for a model with one table; with more, ask
   // placement_of() for each table.
   bool rotates() const;
   size_t cache_bytes() const { return static_cast<size_t>(cache_mb * (1 << 20)); }

@@ -13,8 +13,8 @@
 //  - workers check the model and save it before they report that they have finished;
 //  - the job fails if parameters that were lost with failed nodes had to be reset to initial
 //    values, unless the user allowed that;
-//  - a node that missed the end reads the outcome from the service (such as etcd) that stores the
-//    list of the job's nodes.
+//  - a node that was not told that the job has ended reads the outcome from the service (such as
+//    etcd) that stores the list of the job's nodes.
 //
 // Every way of running a job passes its JobOver to the functions below. docs/reference/endings.md
 // is the description for users.

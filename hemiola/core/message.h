@@ -50,7 +50,7 @@ enum class Kind : uint16_t {
   heartbeat = 0x0105,    // the sender is alive
   failed = 0x0106,       // a node reports a failure that may end the job
   finished = 0x0107,     // a worker has finished
-  end = 0x0108,          // the job is over, or a process may not join
+  end = 0x0108,          // the job is over, or a request to join is refused
   want_block = 0x0110,   // a worker asks for blocks
   give_block = 0x0111,   // the answer to want_block
   reduce_part = 0x0112,  // a contribution to a sum over all workers
@@ -70,7 +70,7 @@ enum class Kind : uint16_t {
   chunk_mean = 0x0303,     // all-reduce: the mean of a chunk
   average_acked = 0x0305,  // only acknowledges messages
   chunk_taken = 0x0306,    // the sender has processed a chunk
-  // Averaging with the neighbours in a graph. If rounds may go ahead without slow workers, they are
+  // Averaging with the neighbours in a graph. If slow workers may be left out, the rounds are
   // grouped into cycles. In each cycle, every edge of a spanning tree is used for averaging.
   mix = 0x0310,           // the sender's values of a chunk
   skip = 0x0311,          // the sender misses this round
@@ -106,7 +106,7 @@ enum class Kind : uint16_t {
   // state of a node is its model and its optimiser. In a local step, each node trains its own
   // replica without waiting for the others.
   steps_acked = 0x0501,           // only acknowledges messages
-  step_status = 0x0502,           // how far a node has come, after the set of nodes has changed
+  step_status = 0x0502,           // a node's progress, sent after the set of nodes has changed
   open_step = 0x0503,             // the job is now working on this step
   arrival = 0x0504,               // a node has reached a step or a collective operation
   proceed = 0x0505,               // the node may continue after its arrival

@@ -13,7 +13,7 @@ namespace hemiola {
 // All fields except `self` are the same on all nodes.
 struct Place {
   NodeId self;         // the number of this node
-  uint32_t nodes = 1;  // the number of members, without the leaving nodes
+  uint32_t nodes = 1;  // the number of members; leaving nodes are not members
   uint32_t workers_per_node = 1;
   // The number of leaving nodes, which are shutting down gracefully. They are no longer responsible
   // for any of the model's parameters, but still take part in order to send what they hold to the

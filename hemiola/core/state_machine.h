@@ -74,7 +74,7 @@ struct PeerUp {
   NodeId peer;
   bool again = false;
 };
-// The link to a peer has broken or could not be established. `why` is a text for people.
+// The link to a peer has broken or could not be established. `why` is a human-readable reason.
 struct PeerLost {
   NodeId peer;
   std::string why;
@@ -137,7 +137,7 @@ struct StateFailed {
 // the driver. Each generation (the time between two changes of the membership) goes through this
 // sequence:
 //
-//   MembershipChanged, Connected, StateReady (for the tables and for the replicas), JobStarted
+//   MembershipChanged, Connected, StateReady (from the tables and any replicas), JobStarted
 //
 // When the membership changes, StopWorkers follows, and the sequence repeats for the new
 // generation.
@@ -232,7 +232,7 @@ struct Outbox {
   struct Dial {
     NodeId peer;
     std::string address;
-    // The peer is known to have listened there. If its computer now refuses the connection, the
+    // The peer has listened at `address` before. If its computer now refuses the connection, the
     // process has ended, and PeerLost with `closed` follows at once.
     bool has_listened = false;
   };

@@ -7,8 +7,8 @@
 // demand.
 //
 // A message that still waits when the membership (the list of the job's nodes) changes is dropped.
-// Either it is valid only under the old membership, or its sender resends it on the event PeerUp,
-// which reports that a link has been established.
+// That is safe, because either it is valid only under the old membership, or its sender resends it
+// on the event PeerUp, which reports that a link has been established.
 #pragma once
 
 #include <cstddef>

@@ -22,7 +22,7 @@ struct OptimizerStep {
   float step_size = 0;
 };
 
-// The step for a worker's push number `push` to a table, counted from 1.
+// The step for one push. `push` numbers a worker's pushes to a table, starting at 1.
 OptimizerStep optimizer_step(const RowOptimizer& optimizer, float learning_rate, uint64_t push);
 
 // `row` has `dim` values followed by the optimizer's state, and `gradient` has `dim` floats. Other

@@ -36,8 +36,7 @@ struct NodeOutcome {
   std::string reason;                      // of a failure; it is printed, but never interpreted
 };
 
-// The outcome of a node for which the job has ended in the way that `over` describes, or which has
-// thrown `error`.
+// A node's outcome, given how the job has ended for it (`over`) or what it has thrown (`error`).
 NodeOutcome node_outcome(const JobOver& over);
 NodeOutcome node_outcome(const std::exception& error);
 

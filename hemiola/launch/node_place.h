@@ -32,8 +32,8 @@ struct NodePlace {
 // that is generated once per process.
 uint64_t instance_of(const NodePlace& place);
 
-// Returns where the membership of this node's job is kept if the membership store is external,
-// which means that it is etcd or a folder on a file system that all nodes share.
+// Returns where an external membership store keeps the membership of this node's job. Such a store
+// is etcd, or a folder on a file system that all nodes share.
 net::ExternalStorePlace external_store_place(const EngineConfig& config, const NodePlace& place);
 
 }  // namespace hemiola

@@ -65,8 +65,8 @@ class NodeProcess {
   Clock::time_point start_time() const { return start_time_; }
   Clock::time_point end_time() const { return end_time_; }
   bool running() const { return running_; }
-  // Whether it is suspended by SIGSTOP or a similar signal. A process whose host has fallen silent
-  // counts as stopped too.
+  // Whether it is suspended by SIGSTOP or a similar signal. A remote process also counts as stopped
+  // if its wrapper has sent nothing for RemoteLink::kSilenceLimit.
   bool stopped() const;
 
   // Descriptors to poll, or -1: readable when the process has ended, and when it reports something.
@@ -99,9 +99,9 @@ class NodeProcess {
   // These do nothing unless the process runs on another host. remote_link.h has the protocol with
   // the wrapper there. The first three return what read_reports() has collected: the node's
   // standard output, its events (lines of JSON that report progress), and its proposals to change
-  // the membership (the list of the job's nodes). Reading pauses while much output has not been
-  // taken. The supervisor stores the membership, and send_membership() passes it to the node.
-  // keep_link_alive() sends heartbeats to the wrapper.
+  // the membership (the list of the job's nodes). Reading pauses when too much output waits
+  // for take_output(). The supervisor stores the membership, and send_membership() passes it to the
+  // node. keep_link_alive() sends heartbeats to the wrapper.
   std::string take_output() { return std::exchange(output_, {}); }
   std::string take_events() { return std::exchange(events_, {}); }
   std::vector<Outbox::Proposal> take_proposals() { return std::exchange(proposals_, {}); }
@@ -115,12 +115,12 @@ class NodeProcess {
   // ---- REQUIRES for all below: the process has ended.
 
   bool killed_by_supervisor() const { return killed_by_supervisor_; }
-  bool killed() const;    // by a signal, or because ssh has lost its host
+  bool killed() const;    // by a signal, or because ssh has lost its connection
   int exit_code() const;  // as a shell shows it: 128 plus the number for a signal
   // How the node has ended, as one of the exit codes in core/exit_status.h; -1 if it was killed.
   int status() const;
-  // The cause of the failure that it has reported. Over ssh this is more exact than the code in
-  // outcome(), which is then derived from an exit code.
+  // The cause of the failure that it has reported. For a remote process, prefer this to the code in
+  // outcome(), which is derived from the wrapper's exit code and is less exact.
   ErrorCode error_code() const;
   bool ended_as(int wanted) const { return status() == wanted; }
   bool ended_gracefully() const;  // the job is done or was ended early, or this node has left

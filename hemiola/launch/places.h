@@ -44,7 +44,8 @@ class LaunchPlaces {
   // not stored one yet. Returns nothing if the job never stores a membership, or if the service
   // that stores it does not answer.
   std::optional<Membership> stored_membership() const;
-  // Whether the nodes have stored a first membership. Also true if the membership is unknown.
+  // Whether the nodes have stored a first membership. Also true if stored_membership() returns
+  // nothing.
   bool job_has_begun() const;
 
   // The command that starts a process of this node, and the host on which it runs.

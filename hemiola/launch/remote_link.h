@@ -2,11 +2,11 @@
 // of a node on another host. The wrapper is the process that ssh starts there, and it starts the
 // node.
 //
-// The supervisor holds the membership (the list of nodes) of a job on several hosts, so that the
-// job survives the loss of any node. The hosts may not be able to connect to the supervisor's
-// machine, which can be a laptop behind a firewall. The nodes' proposals to change the membership,
-// as after a failure, therefore travel over the ssh connection that has started them, which is also
-// authenticated and encrypted already:
+// The supervisor stores the membership (the list of nodes) of a job on several hosts and accepts or
+// rejects changes to it, so that the job survives the loss of any node. The hosts may not be able
+// to connect to the supervisor's machine, which can be a laptop behind a firewall. A node's
+// proposals to change the membership, as after a failure, therefore travel over the ssh connection
+// that has started the node, which is also authenticated and encrypted already:
 //
 //   supervisor -- ssh -- wrapper -- Unix socket -- node
 //

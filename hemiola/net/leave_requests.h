@@ -50,10 +50,10 @@ class LeaveRequests {
     launcher
   };
 
-  // `control` is a file descriptor to which the launcher writes 'l' (leave as soon as the job would
-  // keep its minimum number of nodes without this one), 'p' (leave in any case, because the machine
-  // is being preempted) or 'e' (end the job). When it closes, the launcher is gone and this process
-  // ends at once. Pass -1 if there is no launcher.
+  // `control` is a file descriptor to which the launcher writes 'l' (leave as soon as the job has
+  // enough nodes without this one), 'p' (leave in any case, because the machine is being preempted)
+  // or 'e' (end the job). When it closes, the launcher is gone and this process ends at once. Pass
+  // -1 if there is no launcher.
   explicit LeaveRequests(From from, int control = -1);
   // For a node that is embedded in an application's process. The application handles the signals
   // itself, and calls asked().
@@ -62,10 +62,10 @@ class LeaveRequests {
   LeaveRequests(const LeaveRequests&) = delete;
   LeaveRequests& operator=(const LeaveRequests&) = delete;
 
-  // Sets the listener, the function that receives each request as a LeaveAsked, which has the two
-  // arguments of asked(). While there is no listener, a signal ends a From::user process at once,
-  // because there is nothing to shut down yet. A From::launcher process keeps the request for the
-  // listener.
+  // Sets the listener, the function that receives each request. A LeaveAsked holds `whole_job` and
+  // `may_wait`, as in asked(). While there is no listener, a signal ends a From::user process at
+  // once, because there is nothing to shut down yet. A From::launcher process keeps the request for
+  // the listener.
   void set_handler(std::function<void(LeaveAsked)> to);
   // Makes a request that this node leaves, or that the whole job ends. With `may_wait` the node
   // stays for as long as the job would have too few nodes without it. Returns false if there is no

@@ -2,10 +2,10 @@
 // see framing.h) with or without TLS.
 //
 // Synchronous training (hemiola/exact_steps.h) keeps megabytes of model data in flight, and a
-// heartbeat that waited behind them would make a healthy node look silent. Its messages are
-// therefore "bulk": they keep their order among themselves, but they reach the socket only when no
-// other message waits. Any other message waits at most for the bulk frame whose sending has begun,
-// and for the bytes in the kernel's send buffer.
+// heartbeat that waited behind them would make a healthy node look silent. The messages of such
+// training are therefore "bulk": they keep their order among themselves, but they reach the socket
+// only when no other message waits. Any other message waits at most for the bulk frame whose
+// sending has begun, and for the bytes in the kernel's send buffer.
 //
 // Thread safety: only the thread that is running the node's event loop (loop_lock.h) may use it. It
 // never blocks.

@@ -53,7 +53,7 @@ struct NodeOptions {
   int spin_us = 20;           // how long a waiting worker polls before it sleeps
   int flush_ms = 2'000;       // when the job is over: to send what is queued and close links
   size_t max_strangers = 64;  // limits the connections that are not authenticated yet (links.h)
-  uint16_t wire_version = kWireVersion;  // of the message format; only tests change it
+  uint16_t wire_version = kWireVersion;  // the message format's version; only tests change it
 
   // Called by the thread that runs the loop, so it must not block. Empty: no log.
   std::function<void(Level, std::string_view)> log;
@@ -138,17 +138,17 @@ class Node final : private LinkSink {
   void start_workers();
   void stop_workers();
   // Joins the workers that stop_workers() has told to stop, and tells the state machines that they
-  // have stopped. This ends the phase that parting_ describes.
+  // have stopped. *Parting* is the stopping of the workers for a change of the membership.
   void end_parting();
-  // Cancels the timers of the state machines that are created anew for each membership. These
-  // include the ones that synchronise the model. The *shared state* in the name is the model.
+  // Cancels the timers that must not outlive a membership (see keeps_timers() in core/message.h),
+  // such as those of the state machines that synchronise the model (the *shared state*).
   void forget_timers_of_shared_state();
   void take_external_events();
   bool halted() const { return over_ || parting_; }
   void job_over(JobOver how);
-  void process();  // does all work that is pending, by repeating process_once()
-  void process_once(bool& more);
-  bool take_calls();  // moves the calls in posted_ to taken_, and handles them
+  void process();                 // does all work that is pending, by repeating process_once()
+  void process_once(bool& more);  // sets `more` if it should be called again
+  bool take_calls();              // moves the calls in posted_ to taken_, and handles them
   void poll_events();
   void take_events(std::span<const epoll_event> events);
   void fire_timers();
@@ -190,7 +190,7 @@ class Node final : private LinkSink {
   WorkerId first_worker_;
   std::vector<std::unique_ptr<WorkerThread>> worker_threads_;  // by worker - first_worker_
   JobOver result_;
-  // The worker that waits in the poller. While there is one, events do not wake the thread in
+  // The driver, while it waits in the poller. During that time, events do not wake the thread in
   // run().
   WorkerThread* driver_ = nullptr;
   SpinPolicy spin_policy_;  // for the driver

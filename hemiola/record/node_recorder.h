@@ -6,10 +6,10 @@
 //
 // Measurements come from three places. Each worker has a *meter*, which measures how it spends its
 // time (worker_meter.h). The *tracer* in the node's event loop measures the connections to other
-// nodes, and finds out for whom a worker has waited (message_tracer.h). The run also reports
-// events, such as the end of an epoch. This class puts all of these on a common time axis, using a
-// clock that is synchronised between the nodes (the *shared* clock). The state machine in
-// state_machine.h tells it when to do so, and exchanges the results with the other nodes.
+// nodes, and finds out for whom a worker has waited (message_tracer.h). The third source is the
+// stream of RunEvents, such as the end of an epoch. This class puts all of these on a common time
+// axis, using a clock that is synchronised between the nodes (the *shared* clock). The state
+// machine in state_machine.h tells it when to do so, and exchanges the results with other nodes.
 #pragma once
 
 #include <deque>
@@ -59,9 +59,8 @@ class NodeRecorder {
   void merge(ProcessRecord process);
   // Like merge(), but `update` has only the process's latest intervals. The earlier intervals are
   // kept, and so are the known incidents if `update` has none. `update` is ignored unless this
-  // node already has a record of that process. That record must have intervals of the same length,
-  // and end no later than `update`. It must also cover this process alone, whereas the records of a
-  // node's older processes may have been combined into one.
+  // node already has a record of that process which has intervals of the same length, ends no later
+  // than `update`, and has not been combined with the records of other processes.
   void merge_update(ProcessRecord update);
   // The records of all processes that this node knows, with its own as of the last measure().
   std::vector<ProcessRecord> processes();
@@ -108,9 +107,9 @@ class NodeRecorder {
   Duration blocked() const { return blocked_; }
 
  private:
-  // An event that observe() has noted. A `plotted_metric` is one that the user's program reports
-  // for a chart, and `end_of_pause` means that training continues after a change of the set of
-  // nodes.
+  // An event that observe() has noted. A `metric` is the training loss or a metric of a finished
+  // epoch, and a `plotted_metric` is one that the user's program reports for a chart.
+  // `end_of_pause` means that training continues after a change of the set of nodes.
   struct Observation {
     enum class Kind : uint8_t { metric, plotted_metric, checkpoint, end_of_pause };
     Kind kind{};
@@ -132,7 +131,7 @@ class NodeRecorder {
   std::optional<Instant> origin_, started_at_;
   Instant measured_at_, resources_read_at_;
   double cpu_seconds_ = 0;  // when the resources were last read
-  // How often the process was suspended and could not run, and the longest suspension in seconds.
+  // How often this whole process did not run for a while, and the longest such time in seconds.
   double suspensions_ = 0, longest_suspension_ = 0;
   Duration blocked_;
 

@@ -20,9 +20,9 @@ inline constexpr size_t kMaxWorkerRows = 512;  // with more workers, there is on
 // Up to this many nodes, each also gets its own curves of resource use.
 inline constexpr size_t kMaxNodesWithCurves = 6;
 
-// What a comparison of runs shows of each: basic facts such as its name and duration, its settings,
-// a diagnosis of what limited its speed, its totals of time, examples and traffic, and its learning
-// curves.
+// The data of one run for a page that compares several runs: basic facts such as its name and
+// duration, its settings, a diagnosis of what limited its speed, its totals of time, examples and
+// traffic, and its learning curves.
 Json comparison_data(const ReportedRun& run);
 // For the report of a single run: the same, and also its nodes, its timeline and its use of
 // resources over time.

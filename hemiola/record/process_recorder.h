@@ -40,7 +40,7 @@ class ProcessRecorder {
   void advance(double time);
 
   // Notes that the whole process was suspended (did not run) in this range. add() then counts the
-  // workers' time in it as stalled, whatever activity was measured, so call this first.
+  // workers' time in it as Activity::stalled, whatever activity was measured, so call this first.
   void add_suspension(TimeRange range);
   // These add the measurements for `range` of one worker, such as its time per activity, or of the
   // whole process, such as the bytes sent. `memory_bytes` is the resident size of the process; each

@@ -17,7 +17,7 @@ namespace hemiola::record {
 // departures and arrivals of nodes, and the checkpoints, that the record lists. Incidents are left
 // out unless `with_incidents` is set.
 Json to_json(const ProcessRecord& process, uint32_t from_interval = 0, bool with_incidents = true);
-// Serialises a result of to_json() on one line (indent 0), without spaces (`typed` is true).
+// Serialises a result of to_json() on one line without spaces.
 inline std::string compact_text(const Json& json) { return to_text(json, 0, true); }
 // The inverse of to_json(). Throws Error if `json` is not a valid record. The error's message
 // includes `place`, which says where the JSON came from, such as the name of a file.

@@ -39,6 +39,7 @@ struct SendRecord : Call {
 // ones have collected.
 enum class RecordSabotage : uint8_t { none, single_collector, nothing_passed_on };
 
+// Collects and sends the records on one node, as a handler of events such as messages and timers.
 class RecordStateMachine final : public StateMachine {
  public:
   struct Options {
@@ -76,8 +77,8 @@ class RecordStateMachine final : public StateMachine {
   void send_records(Instant now, Outbox& out);
   // Asks the leader for its time, to synchronise this node's clock.
   void ask_for_time(Instant now, Outbox& out);
-  // When this node last heard from the failed member that fell silent first. Returns paused_at_ if
-  // no member has failed.
+  // The earliest time in last_heard_ of a member that has failed. Returns paused_at_ if no member
+  // has failed.
   Instant first_silence() const;
   // Adds to the record which nodes have failed, left and joined since paused_at_.
   void note_changed_members(Instant now);

@@ -41,20 +41,20 @@ class WorkerMeter {
   struct Reading {
     std::vector<Span> spans;
     ProcessUsage row_reads;  // how many rows were local, cached or fetched
-    StepTimes step_times;    // the steps' computing time, as sums and as a sample
+    StepTimes step_times;    // the computing time of all steps, and of a sample of single steps
     // An estimate of the few rows that have blocked the worker longest.
     std::vector<BlockingRow> hot_rows;
-    double fetch_seconds = 0;  // the time for which any rows have blocked it, hot or not
+    double fetch_seconds = 0;  // the time for which any row has blocked it, in hot_rows or not
     Duration blocked;          // the time spent communicating and waiting
   };
 
   // The first use of this method starts the measurement. Returns the previous activity.
   Activity switch_to(Activity activity, Instant now);
 
-  // These mark the beginning and the end of a call. `cause` is the call, possibly of another
-  // worker, that has set off the messages which ended this one. The time before `cause` was made
-  // counts as waiting for the node on which it was made, and the rest as communicating. end_call()
-  // returns how long the worker was blocked.
+  // These mark the beginning and the end of a call. The answer to a call results from a chain of
+  // messages. `cause` says when and on which node a call, possibly another worker's, began that
+  // chain. The time before then counts as waiting for that node, and the rest as communicating.
+  // end_call() returns how long the worker was blocked.
   void begin_call(Instant now);
   Duration end_call(Instant now, const std::optional<Cause>& cause);
   // The call has ended without an answer, because the set of nodes changes.
@@ -116,8 +116,7 @@ class WorkerMeter {
   // Keeps a bounded, evenly spaced sample of the steps' times.
   void sample_step(double seconds_per_example);
 
-  // Initially the length of the time intervals into which a run's measurements are divided when the
-  // run begins, at time 0.
+  // See set_resolution(). The default is the length of the shortest intervals in a run's timeline.
   std::atomic<int64_t> resolution_ns_ = seconds(interval_seconds_at(0)).ns;
   std::mutex mutex_;  // guards all that follows
   bool is_running_ = false;
@@ -128,7 +127,7 @@ class WorkerMeter {
   std::optional<Instant> aborted_call_began_;
   Span open_;  // it ends at counted_until_
   Step step_;
-  // end_step() has ended a step or micro-batch, and no other has begun or been forgotten since.
+  // Set when end_step() ends a step, and cleared by begin_micro_batch() and forget_step().
   bool follows_micro_batch_ = false;
   StallDetector step_stalls_, optimizer_stalls_;
   // sample_step() counts the steps, and keeps the time of one in every steps_per_sample_.

@@ -51,8 +51,8 @@ struct WorkerTotals {
   // that a worker has finished the steps that precede the round.
   std::map<std::string, uint64_t> rounds;
 
-  // Adds the counters of an earlier generation. The times in `tables` that say for which node a
-  // worker has waited are left out, because the nodes had other ranks then.
+  // Adds the counters of an earlier generation. The breakdown of the waiting times in `tables` by
+  // node is left out, because the nodes had other ranks then.
   void add_earlier(const WorkerTotals& earlier);
 };
 
@@ -74,7 +74,7 @@ struct RunTotals {
   uint64_t samples = 0;  // training examples that were processed
   double cpu_seconds = 0;
   TimeSpent time;
-  double ns_per_example = 0;  // typical computing time of a worker for one example
+  double ns_per_example = 0;  // a worker's computing time per example: the recent median
   uint64_t bytes_sent = 0;
   uint64_t messages = 0;
   // How often the set of nodes has changed, or the tables' rows were redistributed among the nodes.
@@ -164,7 +164,7 @@ std::string to_json_line(const EpochRecord& epoch);  // one line with its line b
 // Each leader of a job starts a new file, because a former leader that was considered failed may
 // wake up and append to the file that it has open. The new file begins as a copy of the old one, so
 // that no line is lost if the job ends before the new leader adds anything. The first add()
-// replaces the copied lines, so it must bring all epochs that have finished until then.
+// replaces the copied lines, so it must be given all epochs that have finished until then.
 class MetricsFile {
  public:
   // A new run passes `keep_lines` = false, since lines in the folder are from another run. Throws

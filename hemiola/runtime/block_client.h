@@ -85,8 +85,8 @@ class BlockClient {
   // although some remain. It does that to pause for a checkpoint or to stop the job.
   bool take_was_refused() { return std::exchange(was_refused_, false); }
 
-  // Blocks that workers were working on, or had not reported, when the generation began. They
-  // report these themselves, so whoever is assigned one of them in the pass `held_pass` skips it.
+  // Blocks that some worker had begun but not reported when the generation began. That worker will
+  // report them, so whoever is assigned one of them in the pass `held_pass` skips it.
   std::set<uint32_t> held;
   uint32_t held_pass = 0;
   // On the leader: the next request makes the scheduler pause the pass for a checkpoint.
@@ -114,7 +114,7 @@ class BlockClient {
   std::deque<uint32_t> queue_;       // assigned to this worker, and not begun
   size_t last_answer_ = 0;           // blocks in the last answer; 0: the scheduler has no more
   size_t blocks_in_column_ = 0;      // at the front of the queue, whose column this worker holds
-  uint32_t first_column_group_ = 0;  // the lowest number of a column in the plan
+  uint32_t first_column_group_ = 0;  // the lowest column number (column_group) in the plan
   bool blocks_are_short_ = false;
   uint32_t batch_ = 1;  // blocks in a request
   bool was_refused_ = false;

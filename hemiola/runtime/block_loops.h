@@ -1,8 +1,8 @@
 // Implements the loops over blocks that the user's training program (below: the program) calls:
 // Run::blocks(), for_each_block() and evaluate(). In such a loop each worker asks the scheduler,
 // which runs on the leader node, for blocks (parts of the data) until every block of the *plan*
-// (BlockPlan, the list of the loop's blocks) is done. The whole loop is one *pass*, that is, one
-// entry of the progress log, the job's record of completed work (operations.h).
+// (BlockPlan, the list of the loop's blocks) is done. The whole loop is one *pass*, and takes one
+// entry in the job's record of completed work, the progress log (operations.h).
 //
 // When a node fails, leaves or joins, a new *generation* begins (generation.h). Each call of the
 // program into the engine (Hemiola's library) runs as an *attempt*, which is aborted if that
@@ -11,7 +11,8 @@
 //
 // At the zero-copy level, for_each_block() and evaluate(), the program holds pointers to the
 // engine's own rows of the parameter matrices (*tables*). The whole loop is therefore one long
-// attempt. It is aborted, and the scheduler reassigns all blocks that were not reported as done.
+// attempt. A new generation aborts it, and the scheduler reassigns all blocks that were not
+// reported as done.
 //
 // At the copying level, blocks(), the loop's body works on copies of rows. It runs between attempts
 // and cannot be aborted. So at the start of a generation the workers tell each other which blocks
@@ -96,7 +97,8 @@ class BlockLoops {
 
   void open(Kind kind, BlockPlan plan, Purpose purpose);
   void open_pass(WorkerGeneration& generation);
-  // Returns plan_ with the hints that tell the scheduler how to assign blocks in this generation.
+  // Returns plan_ with the fields that tell the scheduler how to assign blocks in this generation
+  // (`stays`, `homes` and `workers_reserve_columns`; see BlockPlan).
   std::shared_ptr<const BlockPlan> plan_for(WorkerGeneration& generation) const;
   // Restarts the pass if the run has resumed from a checkpoint in the middle of it, and the data
   // are now cut into different blocks.

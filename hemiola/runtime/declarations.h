@@ -28,11 +28,11 @@ namespace hemiola::runtime {
 
 struct DeclaredTable {
   TableSpec spec;             // its name, size, initial values and optimizer
-  TableDetails details = {};  // what its rows stand for, and their partitions (see rotates())
+  TableDetails details = {};  // the names of its rows, and their partitions (see rotates())
   // The floats of a row that the program sees. The rest of spec.row_length are the state of the
   // table's optimizer, or the stamps of an `exact` table (see below). If `growth` sets limits, the
-  // last float of a row counts the pushes still needed to create it, or tracks how long it has not
-  // been updated (table/store/row_format.h).
+  // last float of a row tracks how long it has not been updated or, in a cached copy, how many
+  // pushes are still needed to create the row (table/store/row_format.h).
   uint32_t length = 0;
   // The table applies each push only once, even if work is repeated after a failure. For that its
   // rows carry *stamps*, numbers that identify the work that they already include (row_copies.h).
@@ -105,7 +105,7 @@ class Declarations {
   // only for saving and for barriers, which are part of the tables' protocol.
   bool trains_tables() const;
   uint64_t averaged_values() const;  // how many floats of each worker are averaged
-  // The larger of averaged_values() and the number of floats in the tensors that exact steps sum.
+  // The larger of averaged_values() and the number of floats that the nodes sum in each exact step.
   uint64_t dense_values() const;
   bool is_replica(const DeclaredTable& table) const;  // the table only stores a borrowed replica
   uint32_t copies_of_rows() const;                    // the number of nodes that store each row

@@ -5,9 +5,9 @@
 // caches on other nodes. That is simple while nobody trains, so it is done only in collective
 // operations, which are calls that all workers make together, such as a barrier. There the workers
 // also agree on the job's count of steps: each has added its own steps to the count that they last
-// agreed on, and all take the largest result. A table is checked when that count has passed a
-// multiple of a quarter of `expire_after`, because a check visits every row and sends the table's
-// backups anew.
+// agreed on, and all take the largest result. A check visits every row and sends the table's
+// backups anew, so a table is checked only when that count has passed the next multiple of
+// `expire_after` / 4.
 //
 // The count may fall behind the steps really taken, as in a run that resumes in the middle of an
 // epoch, but it never advances without a step. So rows may expire late, but not early

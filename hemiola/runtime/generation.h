@@ -79,7 +79,7 @@ struct NodeGeneration {
   uint64_t number = 0;                // of the generation
   std::string folder = {};            // where the run's results are written
   uint32_t planned_workers = 1;       // the number of workers at the job's very first start
-  StepCost cost = {};                 // simulated time and injected faults of each step
+  StepCost cost = {};                 // each step's simulated time and artificial faults
   // Returns the node's measurements since it started.
   std::function<NodeCounters()> counters = {};
   // The node collects measurements of how its workers spend their time, for the run's performance
@@ -91,8 +91,9 @@ struct NodeGeneration {
   RecordArchive* archive = nullptr;    // set with `checkpoints`
   MemoryWatch* memory = nullptr;       // detects a lack of memory; set if the job trains tables
 
-  // Set only until the job has begun: the pass at which it starts, which is 0 unless it resumes
-  // from a checkpoint. This node's tables hold the values with which the job starts or resumes.
+  // Set only if no work had begun before this generation: the pass at which the job starts, which
+  // is 0 unless it resumes from a checkpoint. This node's tables then begin with the initial or
+  // restored values. With `steps`, the first training step clears it.
   std::optional<uint32_t> first_pass = {};
   // The number of epochs that were complete when this run started or resumed.
   uint32_t first_epoch = 0;
@@ -157,7 +158,7 @@ class WorkerGeneration {
   }
   // Where this worker has found the rows that it read in this generation, and how stale they were.
   record::ProcessUsage row_reads() const;
-  // The time spent in injected stalls and in waiting for other workers.
+  // The time spent in artificial stalls (NodeGeneration::cost) and in waiting for other workers.
   Duration blocked() const { return state->stalled() + state->waited() + averaging.waited; }
   double seconds_since_begin() { return (port.now() - began_).seconds(); }
 
@@ -176,9 +177,9 @@ class WorkerGeneration {
   // The state and statistics of averaging NodeGeneration::borrowed_replicas.
   struct Averaging {
     // False until the mean of all workers' replicas has been computed once in this generation.
-    // Until then, the workers' steps start no exchanges with other workers.
+    // Until then, the workers' steps start no averaging with other workers.
     bool is_running = false;
-    Duration waited;        // the time spent waiting for exchanges
+    Duration waited;        // the time spent waiting for averaging
     DelayHistogram delays;  // how many times averaging changed the replica during each step
     // The number of averaging rounds. The key is a phrase that says why a round ended, such as "all
     // that had work left were ready".
@@ -192,7 +193,7 @@ class WorkerGeneration {
   bool was_concluded = false;         // the run's results were written in an earlier generation
   bool closed_last_pass = false;      // the previous pass was closed in this generation
   bool model_is_evaluated = false;    // the model has not changed since its last evaluation
-  bool has_final_checkpoint = false;  // the latest checkpoint also serves as the last of the run
+  bool has_final_checkpoint = false;  // an up-to-date checkpoint follows the last epoch
 
   // A copy of this node's tables or replicas at the start of pass `snapshot_pass`, for checkpoints
   // that are written during that pass (run_files.h).

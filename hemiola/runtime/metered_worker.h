@@ -58,8 +58,8 @@ class MeteredWorker {
     // Only the calls between start_measuring() and stop_measuring() are measured, because earlier
     // and later ones come from another thread (worker_slot.h). `row_reads` returns how many rows of
     // parameters the worker has read so far in this generation. `has_keys` is false if parameters
-    // move between nodes in whole groups of rows instead of row by row, and then no rows are
-    // counted.
+    // move between nodes in whole groups of rows instead of row by row, and then neither reads nor
+    // waiting times are recorded for rows.
     void start_measuring(std::function<record::ProcessUsage()> row_reads, bool has_keys);
     void stop_measuring() { is_measuring_ = false; }
 

@@ -11,6 +11,7 @@
 //   1. It starts the program in each worker. Driver::ready tells it when all have declared
 //      their model and their tables of parameters (declarations.h).
 //   2. It calls attach(), after which the node makes new state machines for each generation.
+//      Each of them runs one of the protocols between the nodes.
 //   3. In every generation it starts a thread for each worker, which runs serve().
 //   4. When the job is over it calls conclude() and close().
 #pragma once
@@ -65,12 +66,12 @@ class Node {
     // Sends the files of checkpoints and of the model to the machine of the leader (the
     // coordinating node). It is null if all nodes run on this machine.
     std::shared_ptr<SendingStore> sending_store = nullptr;
-    bool sees_run_folder = true;  // this node can access node 0's folder of the run
+    bool sees_run_folder = true;  // this node can access the run's folder on node 0's machine
     // Called before the run's results are written to summary.json.
     std::function<void()> before_summary = {};
-    // After a change of the membership, the rows of a large table are redistributed among the nodes
-    // while workers train, and not while they wait. A table is large if its size exceeds this
-    // number divided by the number of tables. Tests lower it.
+    // After a change of the membership, workers wait until the rows of small tables have been
+    // redistributed among the nodes; large tables are redistributed during training. A table is
+    // large if its size exceeds this number divided by the number of tables. Tests lower it.
     size_t large_bytes = TableOptions{}.large_bytes;
     steps::Tuning steps = {};  // message sizes of synchronous training steps
   };
@@ -139,8 +140,8 @@ class Node {
 
   Attachment attachment_;
   bool has_had_membership_ = false;
-  // Empty if no folder has been set up for the nodes to share, or if this node does not know that
-  // folder yet.
+  // Empty in a simulation, if no folder has been created for the run, or if this node has not been
+  // told of it yet.
   std::optional<RunFolder> folder_;
   // The checkpoint that the run is resumed from, if any.
   std::unique_ptr<const Resumed> resumed_;

@@ -41,15 +41,16 @@ NodeSetup setup_of(const Config& config, const std::vector<NamedSetting>& from_l
 // stay valid.
 void revise_settings(NodeSetup& setup, const EngineSettings& revised);
 
-// How many of a node's protocol state machines hold parts of the model, and must therefore report
-// that workers can use these before training starts (ClusterOptions::state_machines). There is
-// always that of the parameter server, and a second one if workers average their own copies of the
-// model.
+// How many of a node's protocol state machines hold parts of the model
+// (ClusterOptions::state_machines). Training starts only when each has reported that its part is
+// ready. There is always that of the parameter server, and a second one if workers average their
+// own copies of the model.
 uint32_t state_machines_of(const EngineConfig& config);
 // The settings that must be equal on all nodes, as lines "key = value".
 std::string agreement_text(const EngineConfig& config);
-// The options of the protocol that manages the job's set of nodes, as far as real and simulated
-// nodes have them in common. `instance` tells successive processes of the node `self` apart.
+// The options of the protocol that manages the job's set of nodes. Only those are set that are the
+// same for real nodes and for nodes in Hemiola's simulator. `instance` tells successive processes
+// of the node `self` apart.
 ClusterOptions cluster_options(const EngineConfig& config, NodeId self, uint64_t instance);
 
 }  // namespace hemiola::runtime

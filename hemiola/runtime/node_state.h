@@ -31,8 +31,8 @@ class NodeState {
   // What can be read from checkpoints. Both members are optional.
   struct Storage {
     const Resumed* resumed = nullptr;  // the checkpoint from which the job starts
-    // Makes a reader that takes from a checkpoint the rows of which no node has a copy any more.
-    // Without it they get their initial values.
+    // Makes a reader of a checkpoint, for restoring rows whose every copy in memory was lost.
+    // Without it such rows get their initial values.
     std::function<std::unique_ptr<RowSource>()> lost_rows = {};
   };
 
@@ -53,7 +53,7 @@ class NodeState {
 
   // Begins a generation: replaces the state machines of the model in `core`, which holds all state
   // machines of the node. `cluster` has the callbacks by which the summing of gradients asks
-  // whether the job is stopping, and delays the departure of nodes.
+  // whether the job is stopping, and postpones the requests of nodes to leave the job.
   // REQUIRES: no worker runs.
   void renew(NodeCore& core, const Membership& membership, const Storage& storage,
              const steps::ClusterLink& cluster);
@@ -63,7 +63,8 @@ class NodeState {
   // Whether this node has joined a running job and still waits for its own copy of the model. A
   // model in tables needs no such copy.
   bool lacks_model() const;
-  // Whether the job's final results, such as the trained model, have been written.
+  // Whether the job's final results, such as the trained model, have been written, and if so
+  // whether the job stopped early.
   // REQUIRES: no worker runs.
   Concluded concluded() const { return generation_ ? generation_->concluded : concluded_; }
 
@@ -96,7 +97,7 @@ class NodeState {
   const size_t large_bytes_;
   const Sampling sampling_;  // for drawing random keys, such as negative samples
 
-  Membership membership_;  // of the present state machines
+  Membership membership_;  // the one for which the current state machines were built
   std::unique_ptr<TableSet> tables_;
   std::string preloaded_checkpoint_;  // its path, until the first membership
   std::unique_ptr<ReplicaSet> replicas_;

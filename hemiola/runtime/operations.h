@@ -72,10 +72,11 @@ class Operations {
 
   // The result of the operation if the job has completed it already.
   std::optional<PassTotals> recorded(WorkerGeneration& generation, std::string_view name);
-  // Waits for all workers. Every push (update of a table's rows) so far is then visible to all of
-  // them, and has reached the backups if rows have any. Rows that have expired, because nobody has
-  // updated them for a set number of steps, are removed. Returns whether any worker has changed a
-  // row since the last operation. `call` names the operation, and must be equal in all workers.
+  // Waits for all workers. Every push (update to the rows of a *table*, a shared matrix of
+  // parameters) so far is then visible to all of them, and has reached any backup copies of the
+  // rows on other nodes. Rows that have expired, because nobody has updated them for a set number
+  // of steps, are removed. Returns whether any worker has changed a row since the last operation.
+  // `call` names the operation, and must be equal in all workers.
   bool synchronise(WorkerGeneration& generation, const std::string& call, bool averages = true);
   // Closes the current pass, and returns its totals with the sums of all workers' `values`. `done`
   // are this worker's finished blocks that it has not reported yet. Returns nullopt if the pass
@@ -84,14 +85,14 @@ class Operations {
   std::optional<PassTotals> close(WorkerGeneration& generation, std::string_view name,
                                   std::vector<double> values, std::vector<BlockDone> done = {});
   // Closes the current pass and marks it as void, so that recorded() skips it and its finished
-  // blocks do not count. This is for a run that has resumed in the middle of a pass with data that
-  // are divided into other blocks.
+  // blocks do not count. This is for a run that has resumed in the middle of a pass and divides the
+  // data into blocks differently than before.
   // REQUIRES: some of its blocks were already finished when the generation began.
   void discard_pass(WorkerGeneration& generation);
 
   // Called when a program that is catching up has jumped to a *restart point*, a saved state of one
-  // of its loops. Undoes the program's changes to its replicas from before the jump, because the
-  // job's model contains those changes already.
+  // of its loops. Overwrites the replicas that are synchronised through tables with the tables'
+  // values, which already contain the changes that the program made before the jump.
   void after_jump(WorkerGeneration& generation) { rows_.discard_replica_changes(generation); }
 
   // Writes the results of the run and waits for the end of the job. `how` says whether the run has
@@ -106,7 +107,7 @@ class Operations {
   // evaluation or the end of an epoch. Normally it runs a barrier for that. If the program's last
   // operation was a loop over blocks with for_each_block() or evaluate(), it skips the barrier,
   // because the tables are up to date already. It then throws Error if this worker has since pushed
-  // an update or ended a step.
+  // an update or reported a training step.
   void require_quiet_tables(const std::string& name);
 
   // Called in each attempt at an operation that the job has not completed yet.

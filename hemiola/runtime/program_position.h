@@ -48,8 +48,8 @@ struct ProgramCounters {
   // Before the next step, all workers must pause for a collective operation, in which they can
   // write a checkpoint or stop.
   uint16_t pause_is_due = 0;
-  // The job has gone over from exact steps to local steps, in which each node trains its own copy
-  // of the model (local_steps.h).
+  // The job has switched from exact steps to local steps, in which each node trains its own copy of
+  // the model (local_steps.h).
   uint16_t steps_are_local = 0;
 };
 
@@ -108,7 +108,7 @@ struct LoopState {
 // The decoding functions throw Error for bytes that are damaged.
 std::string encode_loop_state(const LoopState& state);
 LoopState decode_loop_state(const std::string& bytes);
-// The encodings of two lists may be concatenated.
+// The concatenated encodings of two lists decode to the concatenated list.
 std::string encode_records(std::span<const EpochRecord> records);
 std::vector<EpochRecord> decode_records(const std::string& bytes);
 

@@ -34,9 +34,9 @@ namespace hemiola::runtime {
 // Thread safety: belongs to the thread that runs one worker's program (worker_slot.h).
 class ProgramReplicas {
  public:
-  // `declared` has the replicas and tables that the program has declared, and `position` says how
-  // far the program has come. The `generation` that the methods take is the worker's connection to
-  // the job during the current generation.
+  // `declared` has the replicas and tables that the program has declared, and `position` counts
+  // its steps and collective operations. The `generation` that the methods take is the worker's
+  // connection to the job during the current generation.
   ProgramReplicas(const Declarations& declared, ProgramPosition& position)
       : declared_(declared), position_(position) {}
 

@@ -77,16 +77,16 @@ class RealNode {
   // Lets the program load its data. Returns false if that fails or the job ends meanwhile.
   bool prepare(const Program& program);
   // Called when all workers have declared their tables and model, or one has failed to. Unless
-  // `failure` is set, it attaches node_ to the event loop, so that it can take part in training.
+  // `failure` is set, it calls Node::attach(), after which the node can take part in training.
   void on_ready(const std::exception* failure);
   // Ends this node with `error` before it has begun to train, and tells the other nodes why.
   void refuse(const std::exception& error);
   // Records how the job has ended, and reports it to node_ and the supervisor.
   void end(const JobOver& over);
   bool is_alone() const { return place_.listen.empty(); }
-  // Whether this node is known to be one of several that started the job together. If so, node 0 is
-  // the process that began the run. Returns false if this node joins later, or if an external
-  // service such as etcd stores the *membership* (the list of the job's nodes).
+  // Whether this node started the job together with other nodes, so that node 0 is the process that
+  // began the run. Returns false if this node joins later, or if an external service such as etcd
+  // stores the *membership* (the list of the job's nodes).
   bool is_there_from_start() const;
 
   // The CPU seconds that the process had used before this object was created.
@@ -114,10 +114,10 @@ class RealNode {
   std::optional<RunOffer> offer_;
   std::optional<RemoteRun> located_run_;
   bool has_trained_ = false;  // on_first_training() was called; used only by the first worker
-  // Kills this process after a set time, if the user has asked for that fault (Faults::kill_after).
+  // For fault injection: kills this process after the time Faults::kill_after, if that is set.
   std::optional<KillTimer> kill_timer_;
 
-  // Keeps node_ from being attached to the event loop and ended at the same time.
+  // Keeps Node::attach() and end() from running at the same time.
   std::mutex mutex_;
   std::optional<JobOver> over_;  // how the job has ended, once it has
   std::stop_source ended_;       // triggered by end(), so that prepare() stops waiting

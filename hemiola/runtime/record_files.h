@@ -73,7 +73,7 @@ class RecordFiles {
   bool has_ended_ = false;
 
   // The background thread. It is the last member, so that its work ends before the others are
-  // destroyed. The arguments give it one buffer of 0 bytes, because its tasks use none.
+  // destroyed. Its tasks need no buffers, so the arguments ask for just one, of 0 bytes.
   Background background_{1, 0};
 };
 

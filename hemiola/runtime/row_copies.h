@@ -17,9 +17,9 @@
 //
 // A *replica* is an array of parameters that the program owns and registers with Run::replica().
 // Some *schemes* (methods of synchronising the workers) average that array directly
-// (program_replicas.h). The others mirror it in a table, and this class then synchronises the two
-// in two stages: the program's changes are *taken* into the engine's rows, and the engine's values
-// are later *shown*, that is, written into the program's memory.
+// (program_replicas.h). The others mirror it in a table, and RowCopies then synchronises the two in
+// two stages: the program's changes are *taken* into the engine's rows, and the engine's values are
+// later *shown*, that is, written into the program's memory.
 //
 // A *generation* is the time between two changes of the membership, and a WorkerGeneration is the
 // worker's connection to the job during that time (generation.h).
@@ -82,7 +82,7 @@ class RowCopies {
   std::vector<int64_t> draw(uint32_t sampler, uint32_t count);
 
   // Run::owned_keys() divides a table's keys among the workers. These return this worker's keys,
-  // and their number. REQUIRES: no worker trains.
+  // and their number. REQUIRES: no worker is training.
   std::vector<int64_t> owned_keys(WorkerGeneration& generation, TableId table) const;
   uint64_t count_owned_keys(WorkerGeneration& generation, TableId table) const;
 
@@ -127,7 +127,7 @@ class RowCopies {
     std::vector<uint32_t> places;  // for each key of the call: its index among the distinct keys
     std::vector<float> memory;
     std::span<float> values;
-    float* base = nullptr;  // for edited rows that are still to be pushed: their values before
+    float* base = nullptr;  // the values before the edit, if it is still to be pushed
   };
   struct Replica {
     TableId table;
@@ -145,8 +145,8 @@ class RowCopies {
   };
 
   bool is_alone() const { return config_.max_nodes() * config_.cluster.workers == 1; }
-  // The parameters to read. Under schemes that average, these are the mean of all workers until
-  // this worker changes something, and its own from then on.
+  // The parameters to read. Under schemes that average, they are the mean of all workers' models
+  // until this worker changes a row, and then its own model.
   Parameters& for_reading(WorkerGeneration& generation) const;
   // Calls `withdraw_` if this process is catching up and might read newer values than the other
   // workers read at the same point of the program.
@@ -160,9 +160,9 @@ class RowCopies {
   // The worker's access to the distributed tables. It is nullptr under schemes that average, and if
   // whole partitions move between the nodes.
   Client* client_of(WorkerGeneration& generation) const;
-  // A node stores its rows of a table in groups, which are also called partitions. This returns the
-  // ones that fall to this worker. For a sparse table (one whose keys are any 64-bit ids),
-  // owned_keys() returns their keys.
+  // A node stores its rows of a table in groups, which are also called partitions. They are divided
+  // round-robin among the node's workers, and this returns this worker's share. For a sparse table
+  // (one whose keys are any 64-bit ids), owned_keys() returns their keys.
   std::vector<PartitionView> own_partitions(WorkerGeneration& generation, TableId table) const;
   // Throws Error if a table occurs twice, or has no row with one of the keys.
   void check_parts(std::span<const Part> parts) const;
@@ -184,7 +184,8 @@ class RowCopies {
   void read(Parameters& from, TableId table, std::span<const Key> keys, std::span<float> into);
   void read_for_program(WorkerGeneration& generation, TableId table, std::span<const Key> keys,
                         std::span<float> into);
-  // Adds `values` times `factor`. With `base` it adds the difference, and sets base to `values`.
+  // Adds `values` times `factor`. If `base` is given, it adds (`values` - `base`) times `factor`
+  // instead, and then sets `base` to `values`.
   void add(WorkerGeneration& generation, TableId table, std::span<const Key> keys,
            std::span<const float> values, float* base, float factor = 1);
   void take_replica(WorkerGeneration& generation, Replica& replica);

@@ -20,9 +20,9 @@ namespace hemiola::runtime {
 // decided into setup.flags, which the nodes are given. Returns nothing if the run writes no files.
 // Throws Error.
 //
-// If Config::resume names a run, that run continues in its own folder. If it names a single
-// checkpoint or a saved model, or if Config::folder is a different folder, a new run begins with
-// the state that Config::resume names.
+// If Config::resume names a run, that run continues in its own folder, unless Config::folder names
+// another one. In that case, or if Config::resume names a single checkpoint or a saved model, a new
+// run begins with the state that Config::resume names.
 std::optional<RunFolder> choose_run(NodeSetup& setup, bool simulated = false);
 // Calls Config::fetch_checkpoint, the user's function that copies a checkpoint from external
 // storage, unless the run has a checkpoint to resume from already. `decides` is true on the one

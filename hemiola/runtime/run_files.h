@@ -56,9 +56,9 @@ class RunFiles {
   // or not the interval has passed.
   void checkpoint_within_pass(WorkerGeneration& generation);
   void checkpoint_after_epoch(WorkerGeneration& generation, bool last);
-  void checkpoint_between_steps(WorkerGeneration& generation);
-  // The same for programs without epochs, when a pass has just finished. `previous_end` is the end
-  // of the pass before it, in seconds since the job began.
+  void checkpoint_between_steps(WorkerGeneration& generation);  // training steps (step_loops.h)
+  // The same for programs without epochs, when a pass has just finished. `previous_end` is the time
+  // at which the pass before it ended, in seconds since the job began.
   void checkpoint_after_operation(WorkerGeneration& generation, double previous_end);
   // Returns when the checkpoint is on disk, or has failed.
   void checkpoint_now(WorkerGeneration& generation);
@@ -79,10 +79,11 @@ class RunFiles {
   // outside of loops.
   uint64_t loop_examples = 0;
   // A program may loop over a given number of training steps with steps() (step_loops.h). This is
-  // the finished fraction of its latest such loop, and 1 in other programs.
+  // the fraction of the steps in its latest such loop that are done. It is 1 in a program without
+  // such loops.
   double share_of_steps = 1;
   // Returns the program's state for a checkpoint. It is set only if the program keeps its model in
-  // its own memory instead of in Hemiola's (step_loops.h).
+  // its own memory instead of in Hemiola's tables of parameters (step_loops.h).
   std::function<ProgramState()> program_state;
 
  private:

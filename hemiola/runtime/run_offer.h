@@ -12,8 +12,8 @@
 namespace hemiola::runtime {
 
 // While this exists, other nodes can download from node 0 the identity of its run and the files of
-// the checkpoint to resume from. `flags` holds what a node must know about a run besides the job's
-// settings, including the run's id, its folder and the path of the checkpoint.
+// the checkpoint to resume from. `flags` holds the run's id, its folder, the path of the
+// checkpoint, and whatever else a node must know besides the job's settings.
 class RunOffer {
  public:
   explicit RunOffer(const Flags& flags);
@@ -35,8 +35,8 @@ struct RemoteRun {
 };
 // Asks node 0 for its run, and downloads the checkpoint unless both nodes share the run's folder.
 // `config` has the job's settings. `run_call` posts a request to this node's event loop and waits
-// for it. If node 0 has been restarted since the run began, it offers nothing, and `flags` are
-// returned as they are.
+// until it is complete. If node 0 has been restarted since the run began, it offers nothing, and
+// `flags` are returned as they are.
 RemoteRun ask_for_run(const EngineConfig& config, const Flags& flags, const CallRunner& run_call);
 
 }  // namespace hemiola::runtime

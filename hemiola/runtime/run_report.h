@@ -51,10 +51,10 @@ class RunReport {
   // These emit the current progress of the training, and points for the report's learning curves.
   void progress(const LiveState& state) { emit_and_record(Progress{state}); }
   void plot(const std::vector<Metric>& metrics) { emit_and_record(MetricsPlotted{metrics}); }
-  // Adds the results of epochs to metrics.jsonl and to the summary. `records`, which is unrelated
-  // to the run's record, has the results of all epochs so far. Those that were added before are
-  // skipped. With `announce_last` it emits an event for the last epoch. `planned` is the planned
-  // number of epochs.
+  // Adds the results of epochs to metrics.jsonl and to the summary. `records` has the results of
+  // all epochs so far (it is not the run's record). Those that were added before are skipped. With
+  // `announce_last` it emits an event for the last epoch. `planned` is the planned number of
+  // epochs.
   void add_records(std::span<const EpochRecord> records, bool announce_last, uint32_t planned);
   // This node begins to write about this many bytes of the model. A call with 0 says that the
   // writing has ended.
@@ -70,13 +70,14 @@ class RunReport {
   bool has_result() const { return has_result_ && !(metrics_ && metrics_->replaced()); }
 
   // Frees the room on the disk that was set aside so that the model and the summary can be written
-  // when the disk is full. Returns false if there is none.
+  // when the disk is full. Returns false if no room is set aside.
   bool free_reserve();
   // Writes the summary to a temporary file, and returns a function that renames it to summary.json.
   [[nodiscard]] std::function<void()> draft();
   // Writes summary.json in one go.
   void publish();
-  // Emits the last events of the run, once its summary is published.
+  // Call this once the summary is published. It emits ModelSaved if a model was saved, writes the
+  // final record if record_in() was called, and emits the event that the run has finished.
   void announce_result();
 
  private:
@@ -100,8 +101,8 @@ class RunReport {
 };
 
 // A text for the summary. It names the synchronisation scheme (how workers synchronise the model,
-// such as "ssp(3)"), followed by any staleness bounds that are set for single parameter tables. It
-// also names the placements, the policies that decide which nodes hold which rows. Placements of
+// such as "allreduce"), followed by any staleness bounds that are set for single parameter tables.
+// It also names the placements, the policies that decide which nodes hold which rows. Placements of
 // single tables are always named. The placement of the whole job is named only if it moves or
 // replicates rows and the scheme is not "rotate", which moves rows itself.
 std::string sync_text(const SyncOptions& sync);

@@ -23,11 +23,11 @@ class SimulatedNode {
     std::function<void()> leave = {};
     // Returns the node's totals of messages, bytes sent and processor time, for the final results.
     std::function<NodeCounters()> counters = {};
-    // Returns the simulator's time. If it is set, the node collects the measurements over time from
-    // which the performance report is made (record/record.h).
+    // Returns the simulator's time. If it is set, the node collects the time series from which the
+    // performance report is made (record/record.h).
     std::function<Instant()> now = {};
-    // A deliberate defect in the collection of these measurements, with which a test shows that it
-    // would notice such a defect.
+    // Deliberately breaks the collection of these time series, to show that a test detects the
+    // defect.
     record::RecordSabotage record_sabotage = {};
     // How this node takes part in the job, for example whether it joins after training has begun.
     Node::Attachment attachment = {};

@@ -53,7 +53,7 @@ class StepLoops {
     uint32_t count = 0;
     uint32_t index = 0;
     bool is_open = false;  // it has begun and not yet ended
-    // How many epochs had a record of times and metrics when it began. This identifies its epoch.
+    // The size of position_.records (one entry per epoch) when it began, to identify its epoch.
     size_t epoch_records = 0;
   };
 
@@ -105,8 +105,9 @@ class StepLoops {
     // Where in the program the state was saved.
     StateNote note;
     bool is_checkpoint = false;
-    // When no step is left to replay, the code that follows expects the trained model. The state is
-    // then loaded early, and again at its position. This says that the early load has happened.
+    // After its last replayed step, the program may run code that needs the trained model before
+    // it reaches the position in `note`. The state is therefore loaded as soon as no step is left,
+    // and again at that position. This says that the first load has happened.
     bool was_previewed = false;
   };
 
@@ -170,8 +171,8 @@ class StepLoops {
   ProgramReplicas& replicas_;
   MeteredWorker& meter_;
   LocalSteps local_;  // keeps track of this worker's local steps
-  // Whether the worker's last local step was inside an epoch. It is cleared when the workers add up
-  // their counts of examples and their losses.
+  // Whether the worker's last local step was inside the program's loop over epochs. It is cleared
+  // when the workers add up their counts of examples and their losses.
   bool has_stepped_in_epoch_ = false;
 };
 

@@ -19,13 +19,15 @@ namespace hemiola::runtime {
 class TableParameters : public Parameters {
  public:
   // Each step() advances the worker's clock, the count of its steps by which staleness is measured.
-  // `port` is the worker's interface to its node, and `cost` holds the simulated computing time and
-  // the injected faults of a step. `after_step` is called with each step's number of examples.
+  // `cost` holds the simulated computing time and the injected faults of a step, and `port` lets
+  // the worker spend that time or stall. `after_step` is called with each step's number of
+  // examples.
   TableParameters(Client& client, WorkerPort& port, const StepCost& cost,
                   std::function<void(size_t)> after_step);
 
   // Returns the whole table as one array, if that is possible. Among other conditions, all its rows
-  // must be on this node and never move, and updates must simply be added to the rows.
+  // must be on this node and never move, and updates must be added to the rows without an
+  // optimiser.
   std::optional<Direct> direct(TableId table) override { return client_.direct(table); }
   // Sets out[i] to the row of keys[i]. The pointers are valid until step() or release_rows().
   void rows(TableId table, std::span<const Key> keys, Access access,

@@ -47,8 +47,8 @@ class WatchedCluster final : public ClusterStateMachine {
   // which it may be silent without counting as failed.
   uint64_t averaged_values = 0;
   // Whether this class emits the event StopRequested at the next request to stop the job. The
-  // thread that receives signals must not emit it, because a listener of `events` may block, and a
-  // second signal must still end the process.
+  // thread that receives signals must not emit it: a listener of `events` could block that thread,
+  // and a second signal would then not end the process.
   bool reports_stop_request = false;
 
  private:

@@ -72,7 +72,7 @@ class Worker {
   void serve(WorkerPort& port, NodeGeneration& node);
 
   // After run_program(), `result` is set if the program has finished, and `failure` if it has
-  // thrown an exception of its own.
+  // thrown an exception before the job was over.
   std::optional<Result> result;
   std::exception_ptr failure;
 

@@ -44,10 +44,10 @@ class WorkerSlot {
  public:
   using Attempt = std::function<void(WorkerGeneration&)>;
 
-  // Before the program's first attempt, the program's side calls `check`, which validates what the
-  // program has set up, and then `before_first_attempt`, which completes the worker's start-up. If
-  // `check` throws, was_used() stays false. `meter` measures how the worker spends its time, and
-  // must outlive this object.
+  // Before the program's first attempt, the program's side calls `check`, which validates the model
+  // that the program has declared, and then `before_first_attempt`, which for example initialises
+  // the worker's copy of the model. If `check` throws, was_used() stays false. `meter` measures how
+  // the worker spends its time, and must outlive this object.
   WorkerSlot(MeteredWorker& meter, std::function<void()> check,
              std::function<void()> before_first_attempt);
   ~WorkerSlot();

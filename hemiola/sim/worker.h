@@ -66,8 +66,8 @@ class Worker final : public WorkerPort {
   Instant since_;  // when it blocked
   int64_t lead_ns_ = 0;
   int64_t last_post_ns_ = 0;  // when its last call reaches the event loop; strictly increasing
-  // A simulated fault can freeze a node for a while, which delays its workers. This much of the
-  // node's total frozen time has already been added to this worker's delays.
+  // A simulated fault can freeze a node for a while, which prolongs a spend() in progress. This is
+  // the node's total frozen time when this worker's spend() began or was last prolonged.
   int64_t frozen_ns_ = 0;
   // Increases whenever the worker blocks. The world ignores an event that would resume the worker
   // if it was scheduled under an older value.

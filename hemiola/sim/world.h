@@ -120,8 +120,8 @@ class World {
   // machines. Call it before run(). Each node gets the membership, a PeerUp (the link is
   // established) for every other node, and JobStarted, which starts its workers. The run ends when
   // all workers have returned. If `when_ready` is set, nodes first get Connected (all links are
-  // up). They then get JobStarted only once all have reported with StateReady that their state
-  // machines for the model's parameters (shared tables or the workers' own copies) can begin work.
+  // up), and JobStarted only after every node has sent StateReady, which says that its state
+  // machine for the model's parameters can begin work.
   void start_without_cluster(Membership membership, bool when_ready = false);
 
   // Starts each node with TimerFired{cluster, 0}, the start event of its cluster state machine, and
@@ -179,11 +179,11 @@ class World {
     Kind kind{};
     NodeId node;  // the node that gets the event
     NodeId peer;
-    // For a timer, the id of its state machine. Otherwise the value that a counter had when the
-    // event was made; the event is outdated if the counter has changed since. Depending on the
-    // event, the counter says how often a link has lost its messages in flight (Link::generation),
-    // how often a node was suspended (Node::freeze_number), or how often a worker has waited
-    // (Worker::turn_).
+    // For a timer, the id of its state machine. Otherwise a copy of a counter; the event is
+    // outdated once that counter has changed. The type of the event decides which one it is:
+    //   Link::generation     how often the link has lost its messages in flight
+    //   Node::freeze_number  how often the node was suspended
+    //   Worker::turn_        how often the worker has waited
     uint32_t number = 0;
     // A second counter of that kind: Node::generation for calls and timers, and Node::incarnation
     // for timers that survive a membership change. For events of a link it is Link::ended, the
@@ -282,7 +282,8 @@ class World {
   // Ends the remaining workers by throwing JobEnded out of their waits.
   void unwind_workers(const std::string& reason);
 
-  // Connections and faults.
+  // Connections and faults. A Link (network.h) is one direction of the path between two nodes, and
+  // outlives the connections that use it.
   // Begins to connect. `has_listened` says that `to` is known to have listened before. A refusal
   // then shows that its process has ended, and is reported as a closed connection (Outbox::Dial).
   void dial(NodeId from, NodeId to, Instant at, bool has_listened = false);
@@ -297,8 +298,8 @@ class World {
   // Breaks the connection such that `a` notices at once, and `b` only at `end`.
   void half_open(NodeId a, NodeId b, Instant end);
   void end_half_open(const Record& record);
-  void lose_what_is_underway(Link& link);
-  void lose_all(std::vector<uint32_t>& slots);
+  void lose_what_is_underway(Link& link);         // closes the link and drops its messages
+  void lose_all(std::vector<uint32_t>& slots);    // drops these events
   void cut(NodeId from, NodeId to, Instant end);  // holds messages back until release()
   void release(NodeId from, NodeId to);
   void freeze_node(NodeId id, Instant end);

@@ -39,10 +39,11 @@ class Accumulator {
   size_t bytes_per_value() const { return is_fixed() ? sizeof(uint64_t) : sizeof(float); }
 
   // Adds the gradient of one micro-batch. Tensors that are declared as `averaged` are multiplied by
-  // `weight`, so that their result is a weighted mean. `terms` is the number of micro-batches in
-  // the step. `ranges` holds, for each tensor, the range of magnitudes that its fixed-point
-  // integers represent (fixed_point.h). Returns the largest floating-point exponent in each tensor,
-  // from which the nodes later tell whether that range was suitable.
+  // `weight`, usually the number of examples, so that their result is a weighted mean instead of a
+  // plain sum. `terms` is the number of micro-batches in the step. `ranges` holds, for each tensor,
+  // the range of magnitudes that its fixed-point integers represent (fixed_point.h). Returns the
+  // largest floating-point exponent in each tensor, from which the nodes later tell whether that
+  // range was suitable.
   // REQUIRES: each tensor has its declared size, or is empty, in which case it adds nothing.
   std::vector<Exponent> add(std::span<const std::span<const float>> tensors, double weight,
                             std::span<const Range> ranges, uint32_t terms);

@@ -40,8 +40,8 @@ struct FetchState : StepCall {
 };
 
 // Announces how many steps and operations the program has completed (meeting.h), and waits for an
-// instruction. If that is not `proceed`, the program follows it and repeats the call, which then
-// only waits.
+// instruction. If that is not `proceed`, the program follows it and repeats the call to get the
+// next one. However often the call is repeated, the numbers are announced at most once.
 struct Arrive : StepCall {
   enum class Answer : uint8_t {
     proceed,

@@ -9,8 +9,8 @@
 // all-gather, so however many nodes there are, each sends and receives about 12 bytes per value: 8
 // for a sum in 64-bit fixed point, and 4 for a float.
 //
-// A node sends its sum of a chunk only when it has the results of all chunks that are at least a
-// *window* before it. A window is Tuning::window chunks, or one for each node if that is more.
+// A node sends its sum of chunk i only when it has the results of all chunks up to i - w. The
+// *window* w is Tuning::window, or the number of nodes if that is larger.
 // Since a result needs the sums of all nodes, the slowest one sets the pace, and nobody buffers
 // more than a window. A node that has computed nothing sends *empty* messages, which have no
 // values.

@@ -45,8 +45,8 @@ struct Range {
   // A range for values whose largest has this exponent.
   static Range around(Exponent largest);
 
-  // Returns the exponent of a value that would be converted to an integer between 2^62 and 2^63. It
-  // is limit + ceil(log2(terms)), which leaves room for a sum of `terms` values.
+  // Returns the scale as an exponent: a float with that exponent would become an integer between
+  // 2^62 and 2^63. It is limit + ceil(log2(terms)), which leaves room for a sum of `terms` values.
   int top(uint32_t terms) const;
   // The value of the integer 1.
   double unit(uint32_t terms) const;

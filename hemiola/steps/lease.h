@@ -55,7 +55,8 @@ class Lease {
     return single;
   }
 
-  // Returns true if the finished micro-batch needs no claim. Another one then follows.
+  // Marks the current micro-batch as finished. Returns true if it needs no claim, in which case
+  // another one follows.
   bool finish_current() {
     if (is_active()) left_.pop_front();
     return is_active();

@@ -8,7 +8,7 @@
 // share, which takes no time.
 //
 // Each node reports when it begins a step. When the first node begins step s, the planner decides
-// the shares of step s + kLookAhead, so a node knows its work in time although messages take long.
+// the shares of step s + kLookAhead, so a node knows its work in time even if messages are slow.
 // The micro-batches are divided equally, except that a node gets none while it has kMaxBacklog
 // shares that it has not begun. The micro-batches that it would have got, and the remainder of the
 // division, go to the nodes that are furthest ahead. No speed is measured, and on equal machines

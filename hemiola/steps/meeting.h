@@ -1,5 +1,6 @@
 // Brings the *programs* of all nodes, which are the user's training loops, to the same position
-// with the same model. It runs on the node that coordinates synchronous training (state_machine.h).
+// with the same model. It runs on the node that coordinates synchronous training
+// (steps/state_machine.h).
 //
 // Every program announces its arrival at each step and each collective operation, and waits for
 // permission to proceed. Its *position* is the number of steps and operations before that. Three
@@ -9,7 +10,7 @@
 //   error.
 // - If a process that has just joined has no model yet, it receives the *state* of the first
 //   program to arrive, such as the model and the optimizer's state. The new program loads the state
-//   when it reaches the same position, and the job waits for it there.
+//   when it reaches the position at which the state was saved, and the job waits for it there.
 // - If the arrivals carry hashes of the model, the nodes that differ from the majority get the
 //   state of a node of the majority.
 //

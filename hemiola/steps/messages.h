@@ -46,7 +46,7 @@ struct OpenStep {
 struct MicroBatchReport {
   uint32_t index = 0;
   uint64_t examples = 0;
-  double weight = 0;  // of the micro-batch in the step's means
+  double weight = 0;  // in the step's weighted means of gradients and of `values`
   // Numbers of which the program wants the mean, such as the loss.
   std::vector<double> values;
   std::vector<Exponent> largest;  // by tensor
@@ -129,10 +129,10 @@ struct Assignment {
 };
 
 // Kind::lease_returned, node -> leader, answers Kind::revoke_lease, a message without a body by
-// which the leader takes work back from a slow node. The node gives up the last `count`
-// micro-batches of its Assignment, of which `index` is the last. It keeps the micro-batch just
-// before those, because it may have begun it, and will send a Claim for that one. A node that has
-// already sent its Claim does not answer.
+// which the leader takes work back from a slow node. The node keeps the first unfinished
+// micro-batch of its Assignment, because it may have begun it, and will send a Claim for that one.
+// It gives up the `count` micro-batches that follow. A node does not answer if it has already sent
+// the Claim for its last micro-batch.
 struct LeaseReturned {
   uint32_t count = 0;
 
@@ -190,7 +190,7 @@ struct Share {
   }
 };
 
-// Kind::local_step_plan, leader -> node: the node's share of the last step that is planned.
+// Kind::local_step_plan, leader -> node: the node's share of step planning.planned_steps - 1.
 struct LocalStepPlan {
   LocalPlanning planning;
   Share share;

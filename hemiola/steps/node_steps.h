@@ -3,8 +3,8 @@
 // set of nodes, whereas the protocol's state machine (state_machine.h) is created anew after each.
 //
 // The *program* is the user's training loop. The *open* step is the current one, and a step is
-// *committed* when every node has its *result*, the sum of the gradients of all micro-batches.
-// The *leader* is the node that coordinates the job.
+// *committed* when every node has its *result*, the sum or weighted mean of the gradients of all
+// micro-batches. The *leader* is the node that coordinates the job.
 //
 // Thread safety: it belongs to the thread of the node's event loop, with two exceptions that need
 // no lock, because the protocol makes the loop leave these parts alone meanwhile:
@@ -32,9 +32,10 @@ struct NodeSteps {
   NodeSteps(const NodeSteps&) = delete;
 
   // Adds the gradients of micro-batch number `index` to the accumulator. The open step has
-  // `micro_batches` of them in all. `what` has the gradients, the number of examples, the weight in
-  // the step's means, and `values` to be averaged, such as the loss. A negative weight stands for
-  // the number of examples. Returns a description of the micro-batch for the leader.
+  // `micro_batches` of them in all. `what` has the gradients, the number of examples, `values` to
+  // be averaged, such as the loss, and the micro-batch's weight in the step's weighted means. A
+  // negative weight stands for the number of examples. Returns a description of the micro-batch for
+  // the leader.
   const MicroBatchReport& add(uint32_t index, uint32_t micro_batches, const Contribution& what) {
     const double weight = what.weight < 0 ? static_cast<double>(what.examples) : what.weight;
     return added.emplace_back(index, what.examples, weight, what.values,
@@ -55,7 +56,7 @@ struct NodeSteps {
   OpenStep open;
   std::vector<MicroBatchReport> added;  // the micro-batches of the open step in the accumulator
   // Set while the accumulator has the whole result of the open step, which is not committed yet. A
-  // StepOutcome has all results of a step other than the gradients, such as its mean loss.
+  // StepOutcome has a step's totals other than the gradients, such as its mean loss.
   std::optional<StepOutcome> uncommitted;
   StepOutcome committed;  // of the step before the open one
 

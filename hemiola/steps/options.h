@@ -39,7 +39,7 @@ struct Tuning {
   size_t state_chunk_bytes = size_t{256} << 10;  // in a message that copies the model to a node
   // How many messages of the all-reduce, or of a model transfer, may be in flight at once.
   uint32_t window = 32;
-  // The leader makes about one assignment per this interval, however many nodes there are. For
+  // The leader's assignments are about this far apart, however many nodes there are. To achieve
   // that, each assignment has enough micro-batches to keep its node busy for about this time
   // multiplied by the number of nodes (scheduler.h).
   Duration time_between_assignments = microseconds(300);

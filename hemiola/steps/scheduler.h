@@ -5,17 +5,17 @@
 // delays the step. If micro-batches are assigned on demand, nodes cannot prefetch their data. So
 // the scheduler combines the two. One step ahead it plans a share for each node, in proportion to
 // the measured speeds. A node works through its own share, and then takes micro-batches from the
-// end of the share that another node would need longest to finish.
+// end of the share with the longest remaining computing time.
 //
-// Near the end of a step, a slow node gets no micro-batch that the faster ones would reach sooner.
+// Near the end of a step, a slow node gets no micro-batch that the faster ones would finish sooner.
 // When nothing is left to assign, an idle node (one that is waiting for work) duplicates a
 // micro-batch that another node is computing, if it would clearly finish first. Only the result of
 // the first node to finish (to *claim* the micro-batch) is added to the gradient.
 //
 // If micro-batches are so short or nodes so many that their claims would overload the scheduler, a
-// node gets several of its share at once, as a *lease*, and need not claim them one by one
-// (lease.h). Leased micro-batches cannot be duplicated, so when an idle node could help with them,
-// the lease is revoked first.
+// node gets several micro-batches of its share at once, as a *lease*, and need not claim them one
+// by one (lease.h). Leased micro-batches cannot be duplicated, so when an idle node could help with
+// them, the lease is revoked first.
 #pragma once
 
 #include <algorithm>

@@ -91,7 +91,7 @@ class StepStateMachine : public StateMachine {
   Streams streams_;                         // reliable, ordered delivery to the other nodes
   std::optional<Coordinator> coordinator_;  // on the leader
   ChunkedSum sum_;                          // adds up the accumulators of all nodes
-  StepOutcome outcome_of_sum_;              // the summed step's results, except the gradients
+  StepOutcome outcome_of_sum_;              // of the step being summed: all but the gradients
   // These three transfer the program's state (its model and optimiser) to a node that lacks it.
   StateReceiver receiver_;
   std::optional<Snapshot> received_;
@@ -107,8 +107,8 @@ class StepStateMachine : public StateMachine {
   bool knows_open_step_ = false;          // no call is served until this is set
   bool may_proceed_ = false;              // the answer to the program's arrival
   std::optional<SendState> state_order_;  // to which nodes the program's state must be sent
-  std::optional<Assignment> assignment_;  // a single micro-batch
-  Lease lease_;
+  std::optional<Assignment> assignment_;  // the micro-batch to compute next
+  Lease lease_;                           // all unfinished micro-batches of the assignment
   std::optional<Claim> claim_answer_;
   std::optional<StepsFailed> failure_;  // why the job cannot continue
 };

@@ -9,7 +9,7 @@
 // A checkpoint is taken at a point where no worker trains, usually between epochs:
 //
 //   1. The nodes agree on the checkpoint's number, and node 0 creates its folder.
-//   2. Each node copies its rows into buffers, and training continues.
+//   2. Each node copies its state into buffers, and training continues.
 //   3. In the background, each node writes and syncs its shards and then a partial manifest.
 //   4. When node 0 has found all partial manifests, it writes the full manifest, which completes
 //      the checkpoint. Only then does it remove older checkpoints.
@@ -80,8 +80,8 @@ class Checkpoints {
     // for saving, for example by averaging the replicas, and may throw if the model is not finite.
     std::function<void()> gather;
     std::function<std::vector<EpochRecord>()> epochs;  // returns each epoch's times and metrics
-    // How many rows of failed nodes have been recovered or lost so far. It is saved so that a
-    // resumed run still reports the rows that were lost.
+    // How many rows of failed nodes have been restored from backups or a checkpoint, or reset to
+    // initial values. It is saved so that a resumed run still reports the rows that lost updates.
     RowsRecovered recovered{};
     const Contents* held = nullptr;  // if set, it is written instead of the current state
     // Returns the state of the user's training code. If it is set, the first worker of node 0 calls
@@ -149,10 +149,10 @@ class Checkpoints {
   enum class Visibility : uint8_t { not_by_all, by_all, by_transfer };
   Visibility check_visibility(const Point& point, uint32_t sequence, bool acts_for_node,
                               const Sum& sum);
-  // Step 2. Returns false if no consistent snapshot was found, because rows kept moving between
-  // nodes.
+  // Step 2. Returns false if no consistent snapshot was found, because rows were still in transit
+  // between nodes after about a minute. Rows move under the synchronisation scheme "rotate".
   bool copy(const Point& point, uint32_t sequence, WorkerPort& port, const Sum& sum);
-  // A collective that returns what this node has to write, or nothing if rows kept moving.
+  // A collective that returns what this node has to write, or nothing if rows stay in transit.
   std::optional<Contents> content(const Point& point, WorkerPort& port, const Sum& sum);
   void begin_writing(const Point& point, uint32_t sequence, const Contents& contents);
   // Step 3, after the shards' bytes have been written.
@@ -176,7 +176,8 @@ class Checkpoints {
   std::atomic<bool> part_failed_{false};    // this node's part has failed since the last agree()
   std::atomic<bool> short_timeout_{false};  // node 0 waits only briefly for missing parts
   std::atomic<bool> parts_lost_{false};     // missing parts will never arrive
-  // Whether the latest checkpoint met a full disk, and whether the run's final one is complete.
+  // Whether the latest checkpoint failed because the disk was full, and whether the run's final one
+  // is complete.
   std::atomic<bool> was_full_{false}, has_last_{false};
   bool warned_of_unshared_folder_ = false;  // that some node cannot see the folder
   Background background_;                   // the background thread and its pool of buffers

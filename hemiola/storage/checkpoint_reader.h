@@ -1,6 +1,6 @@
-// Provides random access to a checkpoint: any row of the model, and the state of each worker. A job
-// can therefore resume with a different number of nodes. The model consists of *tables*, which are
-// matrices of parameters, and a *key* is the id of a row in its table.
+// Provides random access to a checkpoint: any row of the model, or of a worker's own copy of it. A
+// job can therefore resume with a different number of nodes. The model consists of *tables*, which
+// are matrices of parameters, and a *key* is the id of a row in its table.
 //
 // Rows are matched by name, such as a user's id or a word (row_match.h), so the training data may
 // have been reordered, updated or extended since the checkpoint was taken. New rows get their
@@ -76,8 +76,8 @@ class CheckpointReader {
   // It consists of named fields, and reading one that is missing throws Error. REQUIRES:
   // same_rows().
   std::unique_ptr<StateFields> kept(uint32_t node) const;
-  // The momentum vector with which the averaging scheme applied the replicas' mean change, or
-  // nothing if it had none. It has one float per parameter, table by table and row by row, with
+  // The momentum of the outer optimiser, which applies the replicas' mean change (as in DiLoCo), or
+  // nothing if there was none. It has one float per parameter, table by table and row by row, with
   // zeros for new rows.
   std::vector<float> momentum() const;
 
@@ -99,8 +99,8 @@ class CheckpointReader {
   // Where to find the rows of a table.
   struct Table {
     std::optional<StoredRows> rows;  // unless the checkpoint holds replicas
-    // By worker, if the checkpoint holds replicas. An entry may have only the last columns of each
-    // row, in which case the others equal those of the first worker.
+    // By worker, if the checkpoint holds replicas. If an entry holds just the optimiser's state,
+    // the values of its rows are those of the first worker.
     std::vector<RowsIn> replicas;
     RowsIn mean;              // the mean of the replicas
     RowMatch match;           // maps the job's keys to those of the checkpoint

@@ -18,7 +18,7 @@
 namespace hemiola {
 
 // Each node has one object of this class. The folder of checkpoints may also contain those of other
-// *runs* (executions of the job), so the nodes use the newest checkpoint that at least one of them
+// *runs* (executions of the job), so the nodes use the newest checkpoint that at least one node
 // knows to belong to this run.
 class CheckpointRows final : public RowSource {
  public:

@@ -53,9 +53,9 @@ class ModelSaver {
   // On node 0: returns the set_epoch() value of the model in the folder, or 0 if there is none.
   uint32_t epoch_there() const;
 
-  // Sets the content that step 0 will write next, one entry for each table. It comes from
-  // tables_at_rest() (shard.h), which waits until no rows are in transit between nodes. Without
-  // this call step 0 writes the rows that the node owns at that time.
+  // Sets the content that step 0 writes the next time it runs, one entry for each table. It comes
+  // from tables_at_rest() (shard.h), which waits until no rows are in transit between nodes.
+  // Without this call step 0 writes the rows that the node owns at that time.
   void set_shards(std::vector<ShardContent> shards) { contents_ = std::move(shards); }
 
   // Call this on node 0 before any node takes the first step. A node that was removed from the job

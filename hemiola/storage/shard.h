@@ -52,8 +52,8 @@ class ShardContent {
       : ShardContent(tables.model_spec(table), tables.owned_partitions(table)) {}
 
   // The replicas of this node's workers, and the state of the *scheme*, which is the method by
-  // which replicas are averaged. `keep` must pass each field of that state to its argument. W
-  // stands for a worker's number, and TABLE for a table's name:
+  // which replicas are averaged. `keep` must call a method of the StateFields visitor for each
+  // field of that state. W stands for a worker's number, and TABLE for a table's name:
   //
   //   worker.W.TABLE    f32 [rows, row length]  the optimiser's state is at the end of a row
   //   mean.TABLE        f32 [rows, columns]     on node 0: the mean of all replicas
@@ -104,11 +104,11 @@ class ShardContent {
       partitions_;  // null for replicas or if detached
 };
 
-// tables_at_rest() returns the content of this node's shard of each table, or an empty list in all
-// workers but the node's first. With the setting sync.scheme = "rotate", partitions move to the
-// node that needs them next, so the function waits until none is in transit, and returns nullopt if
-// that has not happened after about a minute. All workers of the job call it. `port` is the calling
-// worker's interface to its node, and `sum` adds up a vector over all workers.
+// tables_at_rest() returns the content of this node's shard of each table to the node's first
+// worker, and an empty list to the others. With the setting sync.scheme = "rotate", partitions move
+// to the node that needs them next, so the function waits until none is in transit, and returns
+// nullopt if that has not happened after about a minute. All workers of the job call it. `port` is
+// the calling worker's interface to its node, and `sum` adds up a vector over all workers.
 using WorkerSum = std::function<std::vector<double>(std::vector<double>)>;
 std::optional<std::vector<ShardContent>> tables_at_rest(const TableSet& tables, WorkerPort& port,
                                                         const WorkerSum& sum);

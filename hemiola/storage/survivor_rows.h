@@ -34,7 +34,7 @@ struct SurvivorTable {
 void write_survivor_rows(const std::string& path, std::span<const SurvivorTable> tables,
                          const std::atomic<bool>& cancelled);
 
-// Merges the newest copy of each partition in these files into the next checkpoint in `folder`, and
+// Merges the newest copy of each partition in these files into a new checkpoint in `folder`, and
 // returns its path. `manifest` describes the checkpoint; this function fills in its list of files
 // and its sequence number. `data` supplies the shapes of the tables and the names of their rows.
 // Throws Error if a partition is missing from all files, or if the folder already has a checkpoint

@@ -74,7 +74,7 @@ struct FetchCall : TableCall {
   std::vector<float*> rows;
   std::vector<uint32_t> slots;
   size_t fetched = 0;  // in a rotated table: how many partitions were not on this node
-  size_t missing = 0;  // the state machine's count of what the call still waits for
+  size_t missing = 0;  // how many rows or partitions the call still waits for
 };
 
 // Updates of rows that other nodes own; each key at most once.
@@ -144,10 +144,10 @@ struct RowUses {
 // tick:    The worker is at `clock` from now on. Done when the staleness bound lets it go on.
 // barrier: Done when all workers of the job have called it. `clock` is then the one at which all
 //          continue.
-// secure:  Sets `safe_point` to a number that stands for the changes so far, by which the worker
-//          can later tell that they have reached the backups (copies of the rows on a second node).
-//          With `wait`, done only when they have.
-// release: Nothing more. Done at once, unless too many updates are in flight.
+// secure:  Sets `safe_point` to a sequence number for the changes so far. Once TableSet::safe_point
+//          has reached it, they are in the backups (copies of the rows on a second node). With
+//          `wait`, the call is done only then.
+// release: Only hands over the changes. Done at once, unless too many updates are in flight.
 struct FlushCall : TableCall {
   FlushCall() : TableCall(Operation::tick) {}
 

@@ -56,17 +56,18 @@ class Client final : public SampledRows {
 
   // Copies the rows, one after the other, to `out`, which may have room for whole rows or only for
   // their first columns. Keys may repeat, but distinct keys are cheaper. With ReadKind::lookup, the
-  // read never creates a row, and never asks the owner to send later changes.
+  // read never asks the owner to send later changes, and so never makes it store a row that it does
+  // not store yet.
   void pull(TableId table, std::span<const Key> keys, std::span<float> out,
             table::ReadKind kind = table::ReadKind::pull);
   // The same with a separate destination address for each row. REQUIRES: the rows have at least
   // `out.columns` floats.
   void pull_to(TableId table, std::span<const Key> keys, table::RowTargets out);
   // Applies the table's optimizer to the rows. `updates` has a whole row for each key if the table
-  // simply adds its updates (it has no optimizer), and otherwise a gradient of the row's values,
-  // which are its columns without the optimizer's state. Keys may repeat, and `step` has the
-  // optimizer's current learning rate. This worker sees the result at once, and others see it when
-  // this worker has called tick(), or earlier. If the call throws, it has changed nothing.
+  // simply adds its updates (it has no optimizer), and otherwise a gradient, which omits the
+  // columns that hold the optimizer's state. Keys may repeat, and `step` has the optimizer's
+  // current learning rate. This worker sees the result at once, and others see it when this worker
+  // has called tick(), or earlier. If the call throws, it has changed nothing.
   void push(TableId table, std::span<const Key> keys, std::span<const float> updates,
             OptimizerStep step = {});
 
@@ -93,7 +94,7 @@ class Client final : public SampledRows {
 
   // Pointers to the rows themselves, which are valid until the next tick(), barrier() or secure().
   // With Access::write, whatever is added to a row counts as pushed; the table must have no
-  // optimizer. A table gives no pointers if it has GrowthLimits, which delay the creation of rows
+  // optimizer. Throws Error if the table has GrowthLimits, which delay the creation of rows
   // or remove unused ones. While you change a row, lock it with a LatchGuard on latches(), the
   // table's row locks.
   void rows(TableId table, std::span<const Key> keys, Access how, std::span<float*> out);
@@ -102,8 +103,9 @@ class Client final : public SampledRows {
   // evicted.
   void release_rows();
   Latches& latches(TableId table);
-  // The table as one array, if it is dense (its keys are 0 to n - 1), has no optimizer, and has
-  // always been on this node alone.
+  // The table as one array, if it is dense (its keys are 0 to n - 1) and has no optimizer, and if
+  // this node has always been the job's only node. Empty for a strict table (see secure()) with
+  // several workers.
   std::optional<Parameters::Direct> direct(TableId table) const;
 
   // A hint that this worker will use the rows while its clock is in [first, last). It returns at
@@ -121,11 +123,11 @@ class Client final : public SampledRows {
   }
 
   // For a *rotated* table, whose partitions (groups of rows) move as a whole to the node that needs
-  // them, and at which workers take turns (rotation/reservations.h). Releases the partition that
-  // the last call has returned, waits until it is this worker's turn at one of the partitions in
-  // `wanted`, and returns that one.
-  // REQUIRES: `wanted` is not empty, and a partition stays in it, in all later calls, until it has
-  // been returned. Between these calls the worker must not wait for other workers.
+  // them. Workers take turns with each partition (rotation/reservations.h). Releases the partition
+  // that the last call has returned, waits until it is this worker's turn at one of the partitions
+  // in `wanted`, and returns that one.
+  // REQUIRES: `wanted` is not empty, and later calls list each of its partitions again until a call
+  // has returned that partition. Between these calls the worker must not wait for other workers.
   Key reserve_next(TableId table, std::span<const Key> wanted);
   // Releases the partition that reserve_next() has returned, if any, without taking another.
   void release_reservation(TableId table);

@@ -6,12 +6,12 @@
 //
 // - With up to kFanOut nodes, every node sends its mark to every other. A mark arrives after the
 //   node's earlier pushes (messages with updates). The rows that a node owns (those for which it
-//   acts as the parameter server) therefore contain all updates of the clocks below the smallest
-//   mark that it has received.
+//   acts as the parameter server) therefore contain all updates that were made at a clock below the
+//   smallest mark that it has received.
 // - With more nodes that would cost too many messages. The nodes then form a tree: each sends its
-//   parent the minimum of its subtree, and the root sends the overall minimum back down. A mark no
-//   longer travels behind the pushes, so the caller must report a worker's clock only when the
-//   receivers have acknowledged its pushes (needs_receipts()).
+//   parent the minimum of its subtree, and the root sends the overall minimum back down. A mark can
+//   then overtake the pushes, so the caller must report a worker's clock only when the receivers
+//   have acknowledged its pushes (needs_receipts()).
 //
 // Invariants: between two barriers marks only grow, and nodes are at most one barrier apart.
 #pragma once
@@ -31,7 +31,7 @@ class ClockTree {
   // With `only_barriers`, other nodes hear of this one only when it comes to a barrier.
   ClockTree(const Place& place, Frames& frames, bool only_barriers);
 
-  // A worker of this node has begun `clock`, or has come to a barrier during it.
+  // A worker of this node has reached `clock`, or has come to a barrier at that clock.
   void worker_at(WorkerId worker, Clock clock);
   void worker_at_barrier(WorkerId worker, Clock clock);
   // Handles a message with a node's mark, or with the overall minimum from the parent in the tree

@@ -48,7 +48,8 @@ enum class Section : uint16_t {
   grant,        // keys whose subscriptions become leases
   push_status,  // PushStatus
 
-  // Backups of partitions, which an owner sends in numbered batches (recovery/replicator.h)
+  // Backups of partitions, which an owner sends in numbered batches of snapshots
+  // (recovery/replicator.h)
   backup,      // the number of a batch, then snapshots (recovery/snapshot.h)
   drop,        // the number of a batch, then a list of partitions that the receiver should drop
   backup_ack,  // the number of a batch that has arrived
@@ -65,8 +66,8 @@ enum class Section : uint16_t {
   partition_quiet_backup,  // as `partition_backup`, but only the sender gets `partition_safe`
   partition_reservation,   // PartitionRequest, to reserve it (rotation/reservations.h)
 
-  // A round trip to the node that has the sender's backups, which shows that all earlier messages
-  // have arrived there (safe_points.h)
+  // A round trip to the node with the next rank, which keeps the sender's backups. It shows that
+  // all earlier messages have arrived there (safe_points.h)
   ping,  // nothing; answered by `pong`
   pong,
 
@@ -75,7 +76,7 @@ enum class Section : uint16_t {
   inventory,    // InventoryHead, then a list of bytes for each table: its inventory
   handover,     // a snapshot of a partition that changes its owner
   handed_over,  // nothing: the sender has sent all its `handover` sections
-  resent,       // the number of the sender's last push: it has resent all its unsafe pushes
+  resent,       // PushHead::number of the sender's last push: it has resent all unsafe pushes
   replicated,   // nothing, to node 0: the sender's partitions have their backups
 };
 
@@ -85,7 +86,7 @@ struct ClockMark {
   uint32_t barriers = 0;  // how many barriers the sender has passed
   Clock start;            // the clock at which workers continued after the last barrier
   Clock clock;            // of the slowest worker; kClockNever if all wait at the next barrier
-  Clock last;             // the highest clock at which a worker has come to the next barrier
+  Clock last;             // the highest clock among the workers that wait at the next barrier
   NodeId slowest;         // the node of the slowest worker
 };
 
@@ -123,9 +124,10 @@ struct PushHead {
   OptimizerStep step;  // the learning rate with which gradients are applied
 };
 
+// An owner's acknowledgement of a node's pushes. Both fields are values of PushHead::number.
 struct PushStatus {
-  uint64_t received = 0;  // the number of the receiver's last push that has reached the sender
-  uint64_t safe = 0;      // and its last one that is also in all backups of the sender's partitions
+  uint64_t received = 0;  // the last push that has reached the owner
+  uint64_t safe = 0;      // the last push that is also in all backups of the owner's partitions
 };
 
 struct PartitionRequest {
@@ -152,9 +154,9 @@ struct CopyRecord {
   uint32_t partition = 0;
   uint32_t rows = 0;  // how many rows the copy has
   uint64_t version = 0;
-  // Another copy of at least this version can be brought up to date by sending only changed rows.
+  // A copy whose version is at least base_version needs only the changed rows to match this one.
   uint64_t base_version = 0;
-  uint64_t is_primary = 0;  // 1: the copy's last changes were made on the node that has it
+  uint64_t is_primary = 0;  // 1: the copy was last changed by this node as its owner
 };
 
 // An entry of an inventory, which says what a node knows of a rotated partition.

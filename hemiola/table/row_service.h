@@ -33,8 +33,9 @@ class RowService final : public TableService {
 
   // The start of a generation. The nodes exchange *inventories*, which list the groups of rows that
   // each has. plan() chooses the owners from them, and hand_over() moves the rows there.
-  // `lost_rows` supplies rows that no node has any more. plan() returns false if an inventory is
-  // malformed, and hand_over() returns false while it has work left.
+  // `lost_rows` replaces rows that no node has any more, from a checkpoint or with initial values.
+  // plan() returns false if an inventory is malformed, and hand_over() returns false while it has
+  // work left.
   void write_inventory(Writer& writer) const override { Handover::write_inventory(table_, writer); }
   bool plan(std::span<const Bytes> inventories) override;
   bool hand_over(LostRows& lost_rows) override { return handover_->proceed(lost_rows); }
@@ -55,10 +56,10 @@ class RowService final : public TableService {
   // says that the workers have reached this clock by meeting at a barrier.
   void advance(Clock complete, bool at_barrier) override;
 
-  // The calls of workers. fetch() reads rows, push() updates them, and intend() announces rows that
-  // will be used soon (*intents*). flush() passes on changes that were made through pointers to
-  // rows, and expire() removes rows that have not been updated for long. `part` has a push's
-  // updates to this table, and `uses` lists the rows to which the worker had pointers.
+  // The calls of workers. fetch() reads rows, push() applies the updates in `part`, and intend()
+  // announces rows that will be used soon (*intents*). flush() passes on changes that were made
+  // through pointers to the rows in `uses`, and expire() removes rows that have not been updated
+  // for long.
   void fetch(FetchCall& call) override;
   void push(const TableCall& call, TablePush& part) override;
   void intend(const TableCall& call, std::vector<Intent>& intents) override;
@@ -106,12 +107,14 @@ class RowService final : public TableService {
   // After the set of nodes has changed: sends logged updates again, to the rows' present owners.
   void resend_log();
   // The caller of the next three functions holds the cache's lock. This one prefetches for the
-  // worker's intents (cache/intents.h) that are due at `clock`, and drops those that have ended.
+  // worker's intents (cache/intents.h) that are due at `clock`, and drops those whose range of
+  // clocks is over.
   void act_on_intents(WorkerId worker, Clock clock);
   // Prefetches rows. `mode` says whether the owner is to keep the copies fresh. The copies must
   // have all updates of clocks below `needed`, and are wanted for `clocks` steps.
   void want(CacheParts& parts, std::span<const Key> keys, CopyMode mode, Clock needed,
             int64_t clocks);
+  // These rows are no longer wanted, so their copies may be evicted.
   void stop_wanting(CacheParts& parts, std::span<const Key> keys);
 
   Context& context_;

@@ -24,11 +24,11 @@ namespace hemiola {
 
 class TableStateMachine : public StateMachine {
  public:
-  // When the state machine is told that the links to all nodes are up (Connected), it runs the
-  // recovery if necessary, which settles who owns each partition. It reports StateReady when
-  // workers may start. A node that is leaving also has this state machine, which then only
-  // transfers its rows to the others. `lost_rows` supplies partitions that no node has any more,
-  // from a checkpoint. The arguments must outlive this.
+  // On the event Connected, which says that messages can be sent to all nodes, the state machine
+  // runs the recovery if necessary, which settles who owns each partition. It puts StateReady into
+  // the Outbox when workers may start. A node that is leaving also has this state machine, which
+  // then only transfers its rows to the others. `lost_rows` supplies partitions that no node has
+  // any more, from a checkpoint. The arguments must outlive this.
   explicit TableStateMachine(TableSet& tables, RowSource* lost_rows = nullptr);
   ~TableStateMachine() override;
 

@@ -28,8 +28,8 @@ class TableService {
   // (recovery/recovery.h). The first generation of a job needs only start().
 
   virtual void write_inventory(Writer& writer) const = 0;
-  // Decides from the inventories of all nodes, indexed by rank, which node will own each partition.
-  // Returns false if one is malformed.
+  // Decides which node will own each partition. `inventories` has one entry per node, in the order
+  // of the job's list of nodes (core/membership.h). Returns false if one is malformed.
   virtual bool plan(std::span<const Bytes> inventories) = 0;
   // Does a limited part of the work of bringing partitions to their planned owners, and returns
   // true when all of it is done. `lost_rows` supplies rows of which no node has a copy.
@@ -57,10 +57,10 @@ class TableService {
   virtual void advance(Clock complete, bool at_barrier) = 0;
 
   // These handle the requests (*calls*) of workers; see calls.h. fetch() reads rows, and intend()
-  // announces rows that will be used soon. push() updates rows; `part` has those of the call's
-  // updates that are for this table. flush() passes on the changes that a worker has made directly
-  // through pointers to rows; `uses` lists the rows to which it held pointers. A fetch may complete
-  // when FetchCall::missing, the count of what it still waits for, has become 0.
+  // announces rows that will be used soon. push() updates rows; `part` has the call's updates for
+  // this table. flush() passes on the changes that a worker has made directly through pointers to
+  // rows; `uses` lists the rows to which it held pointers. The caller completes a fetch only after
+  // FetchCall::missing, the count of what it still waits for, has become 0.
   virtual void fetch(FetchCall& call) = 0;
   virtual void push(const TableCall& call, TablePush& part) = 0;
   virtual void intend(const TableCall& call, std::vector<Intent>& intents) = 0;
@@ -76,14 +76,15 @@ class TableService {
 
   // Returns a number that stands for the updates flushed so far. is_delivered() says whether these
   // updates have reached the owners of their rows, or are certain to arrive before any later
-  // announcement of a clock. A worker's new clock is announced only then.
+  // message that reports a worker's progress. Only then are other nodes told that the worker has
+  // reached a new clock.
   virtual uint64_t flushed() const = 0;
   virtual bool is_delivered(uint64_t flushed) const = 0;
 
   // A commit brings all flushed updates into the backups (safe_points.h).
   struct Commit {
     uint64_t flushed = 0;  // stands for the updates to commit, like a result of flushed()
-    uint64_t round = 0;    // the numbered transfer of changes to the backups that must complete
+    uint64_t round = 0;    // the number of the round of backups that the commit waits for
   };
   virtual Commit begin_commit(bool hurry) = 0;  // `hurry`: a worker is waiting for it
   virtual bool is_committed(const Commit& commit) const = 0;

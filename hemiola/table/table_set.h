@@ -84,8 +84,8 @@ class TableSet {
 
   // Normally each table that the model declares is one table of this set. The exception is a
   // *rotated* table, whose partitions move as a whole to the node that needs them next
-  // (rotation/rotation.h). Several consecutive rotated tables of this set may hold one table of the
-  // model. Saved models and checkpoints number tables as the model does.
+  // (rotation/rotation.h). One table of the model may be split by ranges of rows into several
+  // consecutive rotated tables. Saved models and checkpoints number tables as the model does.
   bool rotated() const;  // whether any table is rotated
   // The number of tables of the model.
   uint32_t in_model() const { return static_cast<uint32_t>(model_starts_.size()) - 1; }
@@ -94,8 +94,8 @@ class TableSet {
 
   // The partitions of a table of the model that this node owns, with keys and rows as the model's
   // table has them. After a barrier they contain all updates. Rotated partitions may be on their
-  // way between two nodes, and are then in no node's result; other rows never change their owner in
-  // a generation.
+  // way between two nodes, and are then in no node's result. In other tables, no row changes its
+  // owner during a generation.
   std::vector<PartitionView> owned_partitions(TableId model_table) const;
 
   // The owner's copy of a partition, or a backup. All copies of one partition have the same `id`,
@@ -151,8 +151,8 @@ class TableSet {
   // owners. Only then does Client::secure(), which makes a worker's updates survive the failure of
   // its node, have something to wait for.
   std::atomic<bool> has_backups{false};
-  // Client::secure() returns increasing numbers. Once this has reached such a number, the changes
-  // that the worker made before that call are in the backups.
+  // Client::secure() returns increasing numbers. Once safe_point has reached one of them, the
+  // changes that the worker made before that call are in the backups.
   std::atomic<uint64_t> safe_point{0};
 
   // This is set on all nodes when the job is about to end for lack of memory. It pauses the

@@ -54,7 +54,7 @@ struct FileCall : Call {
 };
 
 // A destination that stands for any connected node. If the sender is still joining a running job,
-// this means the leader (the coordinating node), which accepts new nodes into the job.
+// kAnyNode means the leader (the coordinating node), which accepts new nodes into the job.
 inline constexpr NodeId kAnyNode{UINT32_MAX};
 
 // Sends a request and waits for the answer. The call fails if the other node leaves the job first,

@@ -100,8 +100,8 @@ struct Evaluation {
   // Computes the metrics from the sums over all parts.
   std::function<std::vector<Metric>(std::span<const double> sums)> metrics;
   // Optional, for the synchronisation scheme "rotate", under which partitions of rows move between
-  // nodes: returns the number of the partition that a part reads in the first declared table. The
-  // part then runs on the node that has this partition.
+  // nodes: returns the number of the partition that a part reads in the table that the program has
+  // created first. The part then runs on the node that has this partition.
   std::function<Key(uint32_t part)> partition_of = {};
 };
 

@@ -1,8 +1,8 @@
 // The configuration of a training job: how its workers synchronise, where it writes, how it reports
-// its progress, and which faults are injected for experiments. A program passes a Config to join(),
-// which makes this process a node of a job, or to simulate(), which runs all nodes in virtual time.
-// Both give each worker a Run, its handle on the job (run.h). A *run* is one execution of a job.
-// Every field has a default, so `join({})` is a valid job.
+// its progress, and which faults are injected for experiments. A program passes a Config to join()
+// or run(), which make this process a node of a job, or to simulate(), which runs all nodes in
+// virtual time. They give each worker a Run, its handle on the job (run.h). A *run* is one
+// execution of a job. Every field has a default, so `join({})` is a valid job.
 #pragma once
 
 #include <cstdint>
@@ -50,8 +50,9 @@ struct Simulation {
   // A *miniature* is a small model that stands for a large one, whose timing can thus be simulated
   // with little memory. The network and the processors treat each of its floats as several.
   struct Miniature {
-    double dense_scale = 1;  // how many floats each float of a replica or a gradient stands for
-    double row_scale = 1;    // the same for the rows of parameter tables in messages
+    // How many floats each float of a gradient or a replica (a full copy of the model) stands for.
+    double dense_scale = 1;
+    double row_scale = 1;  // the same for the rows of the parameter server's tables in messages
     // How many floats of a replica or a gradient go into one message (`chunk_values`), and how many
     // such messages may be under way on a link when replicas are averaged (`window`). With 0 they
     // are as in a real run.
@@ -98,14 +99,15 @@ struct Frontend {
   // describes.
   std::function<void(const Manifest&)> check_resume = {};
   // Called before any node trains, in the one process that has chosen the run's folder (see
-  // Config::folder). `resumes` says whether the run starts from a checkpoint or saved model.
+  // Config::folder): Hemiola's launcher, the simulator, or else node 0. `resumes` says whether the
+  // run starts from a checkpoint or saved model.
   std::function<void(const std::string& folder, bool resumes)> on_folder = {};
 };
 
 struct Config {
   std::string name = {};  // of the job; the default is the name of the program
   int nodes = 1;          // in simulate(); a real job has as many as its launcher starts
-  int workers = 1;        // threads in each node; join() allows only one
+  int workers = 1;        // threads in each node; for more than one use run(), not join()
   // How the workers synchronise. Under "shared" the threads of one process share the model. Under
   // "ssp(3)" (stale synchronous parallel) a worker may be 3 steps ahead of the slowest.
   std::string scheme = {};  // the default is "shared" on one node and "ssp(3)" on more

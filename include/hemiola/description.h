@@ -45,7 +45,7 @@ struct Description {
   // The number of examples in an epoch. The scheme "merge" needs it to space the merges of the
   // nodes' replicas over the epoch.
   uint64_t examples = 0;
-  // How often that scheme merges which rows of the parameter matrices, and how it weights their
+  // How often that scheme merges each row of the parameter matrices, and how it weights the nodes'
   // changes.
   MergePlan merge = {};
 

@@ -68,8 +68,9 @@ class EngineSettings {
   //
   // The default scheme is "shared" for one node, whose workers then update the same rows in memory.
   // For more nodes it is "ssp(3)": stale synchronous parallel, with rows that are at most 3 steps
-  // stale. Threads do not overwrite each other's updates to tables, unless the scheme is "rotate",
-  // which moves partitions to the node that works on them and does not lock rows.
+  // stale. The default of sync.updates is "exact": threads do not overwrite each other's updates to
+  // tables. It is "lockfree", as in Hogwild, under schemes that average replicas and under
+  // "rotate", which moves partitions to the node that works on them.
   static EngineSettings parse(const std::vector<NamedSetting>& written);
 
   // The four steps for an application with settings of its own, in this order.

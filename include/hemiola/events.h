@@ -56,8 +56,8 @@ struct LiveState {
   uint32_t epoch = 0;      // counted from 1
   uint32_t epochs = 0;     // planned; 0 if the number is not known in advance
   double epoch_share = 0;  // the finished fraction of this epoch
-  // The mean over the examples that the leader's first worker has processed in this epoch. In
-  // training with synchronous steps (exact_steps.h), the last step's loss. 0 if there is no loss.
+  // The mean over the examples that the leader's first worker thread has processed in this epoch.
+  // In training with synchronous steps (exact_steps.h), the last step's loss. 0 if there is none.
   double loss = 0;
   double samples_per_second = 0;  // of the whole job
   uint32_t nodes = 1;
@@ -149,7 +149,7 @@ struct StopRequested {};
 // A search for hyperparameters, such as `hemiola tune`, has trained and evaluated one candidate.
 struct TrialFinished {
   uint32_t trial = 0;                 // counted from 1
-  std::vector<std::string> settings;  // those that differ from the job's, as "key=value"
+  std::vector<std::string> settings;  // those that the search has changed, as "key=value"
   std::vector<Metric> metrics;        // empty if training failed
   bool best = false;                  // no earlier trial was as good
 };
@@ -242,7 +242,7 @@ class EventStream {
   void text(std::string_view lines) { emit(TextOutput{std::string(lines)}); }
   void log(Level level, std::string_view line);
 
-  // Whether a listener has use for a Progress event, and the last one is at least 200 ms old. Such
+  // True if some listener uses Progress events and none has been emitted in the last 200 ms. Such
   // listeners are the events file, the constructor's `listener`, and a terminal unless the output
   // is quiet. This costs one reading of the clock, so a training loop may ask after every step.
   bool wants_progress() const;

@@ -25,9 +25,10 @@
 //
 // A process that joins a running job, or resumes from a checkpoint, *catches up*: it runs the
 // program from the top, but skips what the job has already done (run.h), and steps() jumps to the
-// job's current step. The process may first have to run the end of the previous step, with an
-// outdated model and gradients of zero. This has no effect, because ExactModel::load then
-// overwrites the model, at the same point in the program at which another worker saved it.
+// job's current step. The process may first have to go through the previous step, in which it gets
+// no micro-batches and updates an outdated model with gradients of zero. This has no effect,
+// because ExactModel::load then overwrites the model, at the same point in the program at which
+// another worker saved it.
 //
 // The setting sync.scheme can instead select an *averaging scheme*, under which the workers train
 // their models separately and average them from time to time. Examples are "diloco" (local SGD with
@@ -44,8 +45,9 @@
 //   }
 //
 // Every worker still goes through every step, so a schedule of the learning rate follows the whole
-// job. The models become their exact mean when the loop of steps ends, and in every collective
-// operation (a call that all workers make together, such as Run::barrier()) other than Run::sum().
+// job. Every model is replaced by the mean of all models when the loop of steps ends, and in every
+// collective operation (a call that all workers make together, such as Run::barrier()) other than
+// Run::sum().
 //
 // docs/protocols/exact-steps.md and local-steps.md explain the protocols. Thread safety: like a
 // Run, an ExactSteps belongs to one thread.
@@ -113,8 +115,8 @@ struct ExactModel {
   uint32_t check_every = 32;  // steps between two comparisons of the hashes
 
   SumPrecision precision = SumPrecision::fixed64;
-  // Lines "key = value" that must be equal in all workers, such as shapes, or a hash of parameters
-  // that are never sent. A process in which they differ is not admitted to the job.
+  // Lines "key = value" that must be equal in all workers, such as shapes, or a hash of frozen
+  // parameters, which are never sent. A process whose lines differ is not admitted to the job.
   std::string identity = {};
   std::string state_file = "state.bin";  // the file of a checkpoint that has the bytes of `save`
 

@@ -33,7 +33,8 @@ struct Config;  // the settings of a job (config.h)
 struct LaunchOptions {
   // The program and arguments of every node. Empty means the `hemiola` executable (`program` below)
   // with the argument "node", which trains a built-in model. Every other command is treated as a
-  // user program: it has its own exit codes, and it may keep running after the job has ended.
+  // user program: its exit codes need not have the meanings of those of `hemiola`, and it may keep
+  // running after the job has ended.
   std::vector<std::string> command;
   // Nodes are assigned to these machines round-robin. Empty: all nodes run on this machine.
   std::vector<std::string> hosts;
@@ -107,8 +108,8 @@ struct LaunchPlace {
   bool later = false;       // it is not one of the first `size` nodes, but joins a running job
 };
 
-// The user's settings, whose names are in the comments. They supply what a launcher does not say,
-// and must not contradict it.
+// Values that some launchers do not provide. The names cluster.* are the user's settings from which
+// they come. If the launcher also gives a size, the two must be equal.
 struct LaunchHints {
   std::optional<uint32_t> size;  // cluster.nodes
   std::string rendezvous;        // cluster.rendezvous, which overrides the launcher's address

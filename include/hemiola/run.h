@@ -108,7 +108,7 @@ class Run {
   // example is the running variance of batch normalisation), and these schemes average them only in
   // collective operations.
   //
-  // The previous paragraph does not apply to the averaging scheme "merge". Under it, each node
+  // The averaging scheme "merge" is an exception to the previous paragraph. Under it, each node
   // trains one copy of all tables and replicas, and the nodes combine their changes.
   void replica(const std::string& name, std::span<float> values, size_t statistics = 0);
   // Declares a model that is trained in exact steps: synchronous steps whose result does not depend
@@ -174,8 +174,8 @@ class Run {
   // job can then forget the results of earlier iterations.
   //
   // In a replacement or resumed process, the first call overwrites the registered variables with
-  // the job's latest snapshot. The loop thus continues at the start of the last iteration in which
-  // the job has completed a collective operation.
+  // the job's latest snapshot. That snapshot is from the start of the last iteration in which the
+  // job has completed a collective operation, so the loop continues there.
   // A program has at most one such loop between two calls of epochs().
   void commit();
 
@@ -188,8 +188,8 @@ class Run {
   Loop<Examples> blocks(size_t count, size_t size, Purpose purpose = Purpose::training);
   // Calls `body` for this worker's share of the blocks that `plan` lists, with zero-copy access to
   // the rows. A change of the membership aborts `body` with an exception, which it must let
-  // propagate. Every block whose updates would not yet have survived the failure of its node is
-  // then repeated, possibly by another worker.
+  // propagate. Every block that is not done is then repeated, possibly by another worker. If the
+  // rows have backups on a second node, a block is done only when its updates are on both nodes.
   //
   // To save time, an evaluate() or an end of the epoch that directly follows this call does not
   // synchronise the tables again. A program that pushes or steps in between must therefore call
@@ -310,7 +310,8 @@ Run join(const Config& config = {});
 // has returned.
 struct Preparation {
   // The folder of the checkpoint from which the run resumes, if any. It is always empty if the
-  // membership is kept in etcd or a shared folder, because a node may then learn it only later.
+  // list of nodes is kept in etcd or a shared folder, because a node may then learn of the
+  // checkpoint only later.
   std::string resumed_from;
   std::shared_ptr<FileExchange> files;  // copies files between nodes; null in a one-node job
   std::shared_ptr<EventStream> events;  // as Run::events()

@@ -1,9 +1,9 @@
 // Tables: the shared parameters of a job, as rows of floats that every worker can read and add to.
 //
 // Where a row is stored, and how old a value that a worker reads may be, is decided by the job's
-// synchronisation *scheme* (Config::scheme), such as "ssp(3)" or "allreduce". Your training code is
-// the same under all schemes. In these examples `run` is the Run (run.h), a worker's handle on the
-// job:
+// synchronisation *scheme* (Config::scheme), such as "ssp(3)" (stale synchronous parallel) or
+// "allreduce". Your training code is the same under all schemes. In these examples `run` is the Run
+// (run.h), a worker's handle on the job:
 //
 //   Table items = run.table("items", {.rows = 1000, .dim = 64, .init = normal(0.1)});
 //   Pulled rows = items.pull(keys);    // copies of the rows
@@ -93,9 +93,9 @@ struct TableShape {
   // have no backup on another node, so a key may need more pushes if it is very rare, or after the
   // set of nodes has changed or the job has resumed from a checkpoint.
   uint64_t admit_after = 1;
-  // A row that no push has changed for at least so many steps is removed, and its key starts
-  // afresh. With 0 rows stay. Between two collective operations, the job's count of steps grows by
-  // the largest number of steps that any one worker has taken. Rows are removed only in collective
+  // A row that no push has changed for at least so many steps is removed, and its key is treated as
+  // new. With 0 rows stay. Between two collective operations, the job's count of steps grows by the
+  // largest number of steps that any one worker has taken. Rows are removed only in collective
   // operations, so an endless stream of data must be cut into a series of loops over blocks. If
   // these loops are much shorter than `expire_after`, a row is gone at most about
   // 1.5 * expire_after steps after its last push.
@@ -110,7 +110,7 @@ struct TableDetails {
   // or the same rows in another order. `names` must stay valid until the run has ended.
   std::vector<RowKind> kinds = {};
   RowNames names = {};
-  // Ranges of rows and their partitions, for the scheme "rotate".
+  // For the scheme "rotate": ranges of rows, each with the number of partitions it is cut into.
   std::vector<RowPartitions> partitions = {};
 };
 
@@ -160,8 +160,8 @@ class Table {
   // The same into the program's own array, which gets a row for each key, one after the other.
   void pull_into(const Keys& keys, std::span<float> rows) const;
   // Like pull(), but it never makes a sparse table store a row, so it is meant for evaluation on
-  // unknown ids. pull() and prefetch() do make it store rows under those schemes and placements in
-  // which a node keeps its copy of a row for later steps.
+  // unknown ids. pull() and prefetch() do store the row if the scheme or placement lets a node
+  // cache it for later steps.
   Pulled lookup(const Keys& keys) const;
   // Adds `updates` to the rows, one row after the other. Keys may repeat. If the table has an
   // optimizer, `updates` are gradients of `dim` floats, and each row takes one step with the sum of

@@ -152,15 +152,17 @@ class PythonWorker {
   // with the others (Run::replica()). Its last `statistics` values are not trained, like the
   // running statistics of batch normalisation. Its memory is held until close().
   void replica(const std::string& name, nb::handle array, size_t statistics);
-  // A model that is declared with declare_exact_steps() below may be trained by model averaging
-  // instead. This method describes the array that the engine then averages. The result is for the
-  // field ExactModel::averaged. `array` and `statistics` are as for replica(). The two functions,
-  // which may be None, copy between the array and a model that is kept elsewhere, such as on a GPU.
+  // The job's settings may select model averaging even for a model that is declared with
+  // declare_exact_steps() below. This method describes the array that the engine then averages. The
+  // result is for the field ExactModel::averaged. `array` and `statistics` are as for replica().
+  // The two functions, which may be None, copy between the array and a model that is kept
+  // elsewhere, such as on a GPU.
   AveragedValues averaged_values(nb::handle array, size_t statistics, nb::object copy_from_model,
                                  nb::object copy_to_model);
   // Declares a model that is trained in *exact steps*: synchronous steps whose result does not
   // depend on the number of workers or on failures (Run::exact_steps()). The three Python functions
-  // serialise, restore and hash the model's state; `hash` may be None.
+  // serialise, restore and hash the model's state. `save` returns a sequence of buffers, and `hash`
+  // may be None.
   void declare_exact_steps(ExactModel model, nb::object save, nb::object load, nb::object hash);
   // The handle for these steps. Throws Error if they were not declared.
   ExactSteps& exact();

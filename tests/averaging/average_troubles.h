@@ -13,9 +13,9 @@ namespace hemiola::averaging {
 // workers each, connected by one edge.
 std::vector<Edge> cliques_with_a_bridge(uint32_t size);
 
-// Returns a function for Trial::meddle, which gets the list of a node's outgoing messages and may
-// change it from the given index on. The returned function repeats some messages, at once or later,
-// and adds truncated duplicates of some.
+// Returns a function for Trial::meddle, which gets the list of a node's outgoing messages and the
+// index of the first one that it may change. The returned function repeats some messages, at once
+// or later, and adds truncated duplicates of some.
 std::function<void(std::vector<Outbox::Send>&, size_t)> doubling(uint64_t seed);
 
 // Adds faults to the trial that cut eight random network links between nodes early in the run, for
@@ -25,8 +25,8 @@ void drop_links(Trial& trial, Random& random);
 // Runs the trial with workers that add whole numbers to their replicas in every step. At the end of
 // each epoch, the mean of all replicas must equal the sum of these numbers divided by the number of
 // workers. Returns the largest relative error of that mean, or 1e9 if the run does not end. The
-// error is relative to what the mean would be if all added numbers were taken as positive. `kept`,
-// unless it is null, receives the run's result.
+// error is relative to the sum of the numbers' absolute values, divided by the number of workers.
+// `kept`, unless it is null, receives the run's result.
 double drift_of_the_mean(Trial& trial, Result* kept = nullptr);
 
 // The largest distance, in any one value, of the replicas from the mean of their initial values

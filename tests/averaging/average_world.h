@@ -39,8 +39,8 @@ struct Trial {
   uint32_t nodes = 4;
   uint32_t workers_per_node = 1;
   AverageOptions options;  // the scheme and its settings
-  // The matrices of which a replica consists. Together they have `floats` numbers, without padding.
-  // If this is empty, there is one.
+  // The matrices of which a replica consists. Together they must have `floats` numbers, and their
+  // rows must need no padding. If this is empty, a replica is a single matrix.
   std::vector<TableSpec> tables;
   uint32_t floats = 33;  // the length of a replica
   uint32_t passes = 1;   // like epochs
@@ -106,18 +106,18 @@ struct Result {
   std::vector<std::vector<Instant>> step_ends;  // by worker
   // By worker: a histogram of how many times averaging changed its replica during one of its steps.
   std::vector<DelayHistogram> delays;
-  // How often the scheme gave each reason for ending an exchange between workers, such as "all that
-  // had work left were ready", summed over all nodes. A worker is *ready* when it has finished a
-  // step and waits for an exchange.
+  // The number of averaging rounds, summed over all nodes. The key says why a round stopped waiting
+  // for more workers, such as "all that had work left were ready". A worker is *ready* when it has
+  // finished its steps and waits to average.
   std::map<std::string, uint64_t> reasons;
   uint64_t bytes_sent = 0, messages = 0;
   // In bytes. `most_in_flight` is the peak on any one connection, and is meaningful only without
   // faults.
   size_t largest_message = 0, most_in_flight = 0;
-  // Of borrowed replicas, by worker: its arrays after each mean, of which the first precedes all
-  // steps.
+  // Only if replicas are borrowed. By worker: its replica after each mean. The first mean is taken
+  // before any step.
   std::vector<std::vector<std::vector<float>>> after_means;
-  std::vector<Checkpoint> checkpoints;  // by node; not of borrowed replicas
+  std::vector<Checkpoint> checkpoints;  // by node; not filled in if replicas are borrowed
 
   // The mean of element `at` over all workers' replicas.
   double mean(size_t at) const;

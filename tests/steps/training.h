@@ -6,9 +6,9 @@
 //
 // The program deliberately does the difficult things that users' programs do: its state changes at
 // the start and the end of each epoch, a tensor is used only now and then, one step has huge
-// gradients, it evaluates in the middle of an epoch, it decides from a variable that it has
-// registered for checkpoints whether to call a collective operation, and it leaves its last loop of
-// steps with `break`.
+// gradients, it evaluates in the middle of an epoch, one of its collective operations is
+// conditional on a variable that is saved in checkpoints, and it leaves its last loop of steps with
+// `break`.
 #pragma once
 
 #include <cstdint>

@@ -4,9 +4,9 @@
 // goes wrong when. Each trial is checked for invariants, for example that every example is counted
 // once per epoch (swarm_watch.h). Its processes use only the public API. They run either the
 // training loop of Hemiola's built-in models, which updates rows of the parameter matrices in
-// place, or the programs of swarm_copying.h, which pull and push copies of rows. A *counting job*
-// learns nothing. It adds counts to rows, which are compared with a separate record of all
-// additions (the ledger).
+// place, or the custom training loops of swarm_copying.h, which pull and push copies of rows. A
+// *counting job* learns nothing. It adds counts to rows, which are compared with a separate record
+// of all additions (the ledger).
 #pragma once
 
 #include <cstdint>
@@ -32,7 +32,8 @@ struct Outcome {
   double loss = 0;         // of the last epoch
   uint64_t rows_lost = 0;  // rows that were reset to earlier values because all their copies failed
   // Whether a node and the node with the backups of its rows both failed before new backups were
-  // made. It is set only in trials that copy rows in the background during training (Trial::large).
+  // made. It is set only in trials in which training continues while rows are copied between nodes
+  // (Trial::large).
   bool both_died = false;
   // In a counting job: the nodes that were killed while rows were being redistributed after a
   // change of the set of nodes.

@@ -34,8 +34,8 @@ struct Process {
 // Adds 1 to rows of a table instead of learning, and records each addition in `ledger`
 // (swarm_count.h). If the trial has a table that promises to apply every push exactly once, it also
 // checks that promise, until a failure has destroyed rows or this process is no longer part of the
-// job. `hooks` are the test's callbacks, one of which tells it so. `run` is the worker's handle on
-// Hemiola's API.
+// job. `hooks` are the test's callbacks, and hooks.trusts_rows() returns false from then on. `run`
+// is the worker's handle on Hemiola's API.
 void count_by_copying(Run& run, const Process& process, Ledger& ledger, const CountHooks& hooks);
 
 // Trains a linear regression on sparse features. The weights are a replica (the worker's own copy)

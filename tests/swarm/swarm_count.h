@@ -32,7 +32,7 @@ class Ledger {
   // a cell must contain.
   enum class Presence : uint8_t {
     here,       // all its updates must be there
-    gone,       // its updates before some time must be there
+    gone,       // its updates must be there, except those made shortly before it failed
     unheard_of  // any number of its updates may be there, up to all that it has made
   };
   // Checks the `value` that a worker sees in a cell while nobody trains, and returns what is wrong,

@@ -38,8 +38,8 @@ struct Trial {
   bool tiny_cache = false;        // a node caches only two rows of other nodes
   bool sparse = false;  // at the copying level: the tables are sparse, with 64-bit ids as keys
   uint32_t nodes = 3;
-  // Even with three nodes, heartbeats are sent as in a large job, where they normally go only to
-  // and from the leader, the node that coordinates the job (cluster/heartbeat_plan.h).
+  // Makes a job of three or more nodes send heartbeats as a large job does: normally only to and
+  // from the leader, the node that coordinates the job (cluster/heartbeat_plan.h).
   bool counts_as_large = false;
   // Further nodes that join later. Each is started by an entry of the kind `restart` in `faults`.
   uint32_t newcomers = 0;
@@ -49,15 +49,15 @@ struct Trial {
   // the model and the record of finished work.
   std::vector<sim::Fault> faults;
   std::optional<sim::Partition> partition;  // a network partition, in addition to `faults`
-  // Number of further faults (killed or suspended nodes, lost links) that happen while the
+  // Number of further faults (killed or suspended nodes, broken connections) that happen while the
   // membership changes, when the protocols are most vulnerable.
   uint32_t ambushes = 0;
   // In a counting trial: how many nodes are killed while rows are being copied between nodes in the
   // background (see large()).
   uint32_t kills_in_moves = 0;
   // At this time all nodes are killed in quick succession and restarted, so no process has the
-  // job's state. Later the membership store (the service that records the job's nodes) forgets
-  // them, which allows the job to be started again.
+  // job's state. Later the membership store (the service that records the job's nodes) loses its
+  // record, which allows the job to be started again.
   std::optional<Instant> all_die;
   uint32_t throwing_node = 0;  // its workers throw an exception
   uint64_t throwing_step = 0;  // in this step; 0: never
@@ -83,8 +83,8 @@ struct Trial {
   void use_copying_level();
   void rotate();  // sets the placement "rotate", and the other fields to suit it
 
-  // Whether its tables count as large, so that their rows are copied between nodes in the
-  // background while training continues.
+  // Whether the size from which tables count as large is lowered, so that its tables' rows are
+  // copied between nodes in the background while training continues.
   bool large() const { return seed % 2 == 1; }
   bool has_many_nodes() const { return nodes > 16; }
   // The factor on the amount of data, which makes a job of many nodes last as long as a small one.

@@ -70,8 +70,8 @@ class Watch {
   bool given_up() const { return given_up_; }
   // Declares that the test makes this node's workers throw an exception.
   void expect_throws_of(NodeId node) { throwing_ = node; }
-  // Whether the job has ended for some node that was not expelled and did not leave. Such a node is
-  // not restarted, so the job cannot start again from scratch.
+  // Whether the job has ended for some node that was not expelled and did not leave. The test does
+  // not restart such a node, and without it the job cannot start again from scratch.
   bool anyone_stays_away() const;
   // Whether any process that has trained is still running.
   bool anyone_knows() const;
@@ -84,7 +84,8 @@ class Watch {
   std::function<void(Life&)> on_over;               // called when the job ends for a process
   std::function<void()> on_membership;              // called before a new membership is checked
   // Called whenever heard() gets a Notice from a process that knows a membership, unless the notice
-  // announces the end of the job. These notices mark the stages of a membership change.
+  // announces the end of the job. These notices mark the stages of a membership change, such as
+  // stopping the workers, connecting the nodes and starting the workers again.
   std::function<void()> on_motion;
 
   // Forgets the history, because all processes have failed and the job starts from scratch.
@@ -97,8 +98,8 @@ class Watch {
   void block_given(const Life& life, uint32_t pass, uint32_t block);
 
   // Called by training code that loops over Run::blocks() and works on its own copies of the
-  // parameters. A membership change never aborts its blocks, so they count as done once they begin.
-  // `epoch` serves as the number of the pass.
+  // parameters. A membership change never aborts a block of such code, so a block counts as done
+  // once it begins. `epoch` serves as the number of the pass.
   void block_begun(const Life& life, uint32_t epoch, uint32_t block);
   // Receives the events of all processes, and checks those that end an epoch or the job.
   void on_event(const RunEvent& event);

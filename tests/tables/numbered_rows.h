@@ -43,7 +43,7 @@ class NumberedClient {
   Client* operator->() { return &client_; }
   const Client* operator->() const { return &client_; }
 
-  // Rows may be changed in place only if the table has no optimizer, which is what adds() tests.
+  // Rows may be changed in place only if the table has no optimizer; adds() is then true.
   bool writes_in_place(TableId table) { return spec(table).optimizer.adds(); }
 
   // Copies the rows to `out`.

@@ -71,7 +71,7 @@ struct Ledger {
   std::vector<float> added;
   uint64_t reads = 0;    // rows checked
   uint64_t intents = 0;  // intents announced
-  uint64_t kept = 0;     // `due` rows that were on the worker's node when their intent began
+  uint64_t kept = 0;     // of the rows in `due`, those on the worker's node when their range began
   uint64_t due = 0;      // rows whose intent was announced before the first clock of its range
 };
 

@@ -113,7 +113,7 @@ class SimulatedCluster {
   // The number of members and leaving nodes.
   uint32_t parties() const { return static_cast<uint32_t>(members_.size() + leavers_.size()); }
   uint32_t generations() const { return generation_; }
-  uint64_t lost() const { return lost_; }    // rows recovered with possibly missing updates so far
+  uint64_t lost() const { return lost_; }    // rows that nodes restored, but that may lack updates
   uint64_t reads() const { return reads_; }  // reads of rows that were checked
   // How much the table's state machines store besides rows, such as updates kept for resending: the
   // peak on any node, and what remained on all nodes together at the end of the last generation.
@@ -122,7 +122,7 @@ class SimulatedCluster {
 
   // These describe the last generation.
   bool started() const { return progress_.started; }  // whether workers have run
-  // Workers ran, and it ended before all partitions were at their homes with all their copies.
+  // Workers ran, but at the end not all partitions were at their homes with all their copies.
   bool cut_short() const { return progress_.started && !(replicated_ && progress_.balanced); }
   // How many partitions with rows the member of this rank owned when the workers started. Counting
   // rows would be a poor measure of balance: where the test uses arbitrary 64-bit keys (a sparse
@@ -153,6 +153,7 @@ class SimulatedCluster {
   void add_parties(sim::World& world);
   // Records who owns each row at the moment when the workers start.
   void note_start();
+  // Whether the leaving nodes may exit.
   bool leavers_released() const { return progress_.started && progress_.need_leavers == 0; }
   // Whether every partition has all its copies.
   bool is_replicated() const;

@@ -3,10 +3,10 @@
 // are injected.
 //
 // They exercise rarely used code of the parameter tables (matrices whose rows are distributed over
-// the nodes): evictions from the cache of rows at every step, hashed keys, optimizers, and so many
-// nodes that the workers' step counts are combined along a tree. The seed determines the choices
-// through a random number generator of their own, so a failing job can be run again with one of
-// them turned off and everything else unchanged.
+// the nodes): evictions from the cache of rows at every step, sparse tables, optimizers, and so
+// many nodes that the workers' step counts are combined along a tree. The seed determines the
+// choices through a random number generator of their own, so a failing job can be run again with
+// one of them turned off and everything else unchanged.
 #pragma once
 
 #include <cstdint>

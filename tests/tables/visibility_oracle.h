@@ -1,7 +1,7 @@
 // A test oracle (checker) for which updates a read of a table sees. A table is a matrix of
-// parameters that is distributed over the nodes. Each update shows who made it and when. In every
-// read, workers check that they see exactly what the synchronisation scheme (such as SSP) promises.
-// A worker's *clock* counts its steps, and a *tick* advances it from one step to the next.
+// parameters that is distributed over the nodes. A row's values reveal who updated it and when. In
+// every read, workers check that they see exactly what the synchronisation scheme (such as SSP)
+// promises. A worker's *clock* counts its steps, and a *tick* advances it to the next step.
 //
 // Each row has a *cell* (one float) for each (worker, clock): an update by worker p at clock c adds
 // 1 to cell (p, c). The Plan determines which rows p updates how often, so the final count of every
@@ -42,8 +42,8 @@ struct Plan {
   std::vector<TableOptions> tables;
   Variation variation;  // further choices, such as a tiny cache or scattered 64-bit row keys
 
-  // A phase has ticks + 1 clocks of work, because its last step ends with the barrier instead of a
-  // tick. Cells are numbered through all phases.
+  // A phase has ticks + 1 steps, because its last step ends with the barrier instead of a tick. The
+  // `clock` of a cell counts the steps from the start of the first phase.
   uint32_t clocks_in_phase() const { return ticks + 1; }
   uint32_t clocks() const { return phases * clocks_in_phase(); }
   uint32_t workers() const { return nodes * workers_per_node; }

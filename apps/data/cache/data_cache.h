@@ -125,7 +125,8 @@ inline constexpr const char* kCachePageSums = "page-sums";
 
 // Maps the cache in `folder` into the data set and returns its digest. Large arrays that were
 // declared with in_parts() are verified only when they are read, unless `verify_all` is set. Throws
-// Error if the cache is missing, damaged, or was copied from elsewhere.
+// Error if the cache is missing or damaged, or if its folder is a copy of the one that Hemiola
+// wrote.
 uint64_t map_cache(const std::string& folder, const Runner& run, const VisitFields& visit,
                    bool verify_all = false);
 

@@ -2,7 +2,7 @@
 //
 // A node that sees the files parses them as usual and offers its cache, which holds the parsed
 // arrays (data_cache.h), to the other nodes. A node that does not see them downloads the whole
-// cache before it trains, verifies the checksum of every memory page of the arrays, and then
+// cache before it trains, verifies the checksum of every 4096 bytes of the arrays, and then
 // renames the folder of the download, so that an incomplete cache is never used. It then offers the
 // cache as well, and later runs reuse it as long as the peers' data have the same digest (hash).
 // Data sets that are derived from the training data, such as a transposed copy, are not

@@ -22,7 +22,7 @@ struct DetectedFormat {
   // of numbers may be ratings or triples, and two columns of ids may be clicks or a table.
   bool ambiguous = false;
   Columns columns;    // the separator, and which column holds what; not for libsvm or text
-  ColumnNames named;  // the values of the setting data.columns that select these columns
+  ColumnNames named;  // these columns' names or numbers, as in the setting data.columns
   // For clicks in a file that also has a numeric column: why that column was not taken for ratings,
   // as part of a message to the user, such as "is always 1".
   std::string no_ratings;

@@ -18,7 +18,7 @@ namespace hemiola {
 struct ColumnRole {
   std::string_view name;
   // Conventional column names for it, separated by spaces, best first, in lower case and without
-  // "id". So `user` also matches User-ID. A leading `*` matches any prefix, as in `*score`.
+  // a final "id". So `user` also matches User-ID. A leading `*` matches any prefix, as in `*score`.
   std::string_view usual;
   bool number = false;  // its values are numeric
   bool needed = true;   // false if a file may lack this column
@@ -90,8 +90,8 @@ size_t place_asked(const std::string& role, const std::string& column,
 // Whether the whole text is a finite number.
 bool is_number(std::string_view text);
 
-// Advances to the next record that is not a comment, and returns false at the end. `# text` and `%
-// text` are comments, but `#1,text` is not.
+// Advances to the next record that is not a comment, and returns false at the end. A comment starts
+// with `#` or `%`, followed by a space, a tab, `#`, `%` or nothing, so `#1,text` is not one.
 bool next_record(RecordReader& reader);
 
 }  // namespace hemiola

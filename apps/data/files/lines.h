@@ -93,8 +93,8 @@ class TextBuffer {
   size_t capacity_ = 0;
 };
 
-// Reads a file and splits it into chunks at line ends, or for Cut::words also at blanks. Every
-// chunk but the last ends with a newline or a blank. A JSON Lines file is converted to CSV
+// Reads a file and splits it into chunks at line ends, or for Cut::words also at spaces and tabs.
+// Every chunk but the last ends with such a character. A JSON Lines file is converted to CSV
 // (json_lines.h).
 class Chunks {
  public:
@@ -131,7 +131,7 @@ class Chunks {
   std::string path_;
   size_t chunk_bytes_;
   Cut cut_;
-  std::optional<RecordForm> records_;  // without quotes a record is a line
+  std::optional<RecordForm> records_;  // if it has no quoting, each line is one record
   std::unique_ptr<Source> source_;     // the file's bytes, decompressed if necessary
   // Bytes that were read ahead for later chunks, from offset at_ on.
   std::string rest_;

@@ -61,10 +61,10 @@ struct SyntheticLogistic {
 
 // A log of clicks on advertisements, like Criteo's data set. A *field* is a one-hot encoded
 // categorical attribute, and a row has `fields` of them. Their sizes (numbers of possible values)
-// grow geometrically from 2 to a quarter of all features; values within a field follow a power law.
-// Otherwise like SyntheticLogistic. With the defaults the floor is 0.3655, but most features are
-// too rare to learn: logistic regression with the library LIBLINEAR (options -s 0 -c 0.1) reaches
-// log-loss 0.4344, AUC 0.831.
+// shrink geometrically from about a quarter of all features, but are at least 2. Values within a
+// field follow a power law. Otherwise like SyntheticLogistic. With the defaults the floor is
+// 0.3655, but most features are too rare to learn: logistic regression with the library LIBLINEAR
+// (options -s 0 -c 0.1) reaches log-loss 0.4344, AUC 0.831.
 struct SyntheticClicks {
   uint64_t rows = 1'000'000;
   uint32_t features = 880'520;

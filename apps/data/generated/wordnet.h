@@ -1,11 +1,11 @@
 // Makes a knowledge graph from WordNet's files, as in Debian's package wordnet-base.
 //
 // Entities are synsets: groups of words with one meaning. Relations are those of WN18RR (Dettmers
-// et al., "Convolutional 2D Knowledge Graph Embeddings", AAAI 2018). These are the 18 of WN18
-// (Bordes et al., "Translating Embeddings for Modeling Multi-relational Data", NIPS 2013), except
-// that only one of two inverse relations, such as hypernym and hyponym, is kept. As in WN18RR, a
-// symmetric relation (derivationally_related_form, also_see, verb_group) has both directions, so
-// the reverse of a test triple may be in the training set.
+// et al., "Convolutional 2D Knowledge Graph Embeddings", AAAI 2018). These are the 18 relations of
+// WN18 (Bordes et al., "Translating Embeddings for Modeling Multi-relational Data", NIPS 2013),
+// except that only one of two inverse relations, such as hypernym and hyponym, is kept. As in
+// WN18RR, a symmetric relation (derivationally_related_form, also_see, verb_group) has both
+// directions, so the reverse of a test triple may be in the training set.
 //
 // The selection of WN18's 40,943 synsets cannot be repeated from WordNet alone. Here the synsets
 // with the most triples are kept, and the seed breaks ties, which gives a similar graph. Satellite

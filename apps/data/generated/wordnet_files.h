@@ -15,8 +15,8 @@ struct WordnetSynset {
   char type = 'n';  // n: noun, v: verb, a: adjective, s: satellite adjective, r: adverb
   // Its byte offset in its data file; with the file, it identifies the synset.
   uint32_t offset = 0;
-  // The index lists the meanings of each word. This is the synset's position, from 1, among those
-  // of its first word, or 0 if the index does not list it.
+  // Which meaning of `word` this synset is, counted from 1 in the order of WordNet's index files; 0
+  // if they do not list it.
   uint32_t meaning = 0;
   std::string word;   // its first word, in lower case
   std::string words;  // all its words, for display: "dog, domestic dog"

@@ -65,8 +65,9 @@ struct TripleOptions {
 std::span<const ColumnRole> triple_roles();
 
 // Reads the three files into `into`, which must be empty. A set whose path is empty stays empty.
-// `run` is the parallel for loop that is used for parsing. Throws an Error that names the file and
-// line if the data are invalid. A file without any triple is also an error.
+// `run` is the parallel for loop that is used for parsing; in_order is a sequential one. Throws an
+// Error that names the file and line if the data are invalid. A file without any triple is also an
+// error.
 void read_triples(const std::string& train, const std::string& valid, const std::string& test,
                   const Runner& run, const TripleOptions& options, TripleData& into);
 inline TripleData read_triples(const std::string& train, const std::string& valid,

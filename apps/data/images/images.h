@@ -43,7 +43,7 @@ std::vector<std::string> files_of_images(const std::string& images, const std::s
 // of labels, all labels and `classes` are 0.
 Images read_images_to_score(const std::string& images);
 
-// Throws Error if the images of the sets differ in shape, or a test label is not in `train`.
+// Throws Error if the images of the sets differ in shape, or a test label is >= train.classes.
 void check_same_kind(const Images& train, const std::string& train_path, const Images& test,
                      const std::string& test_path);
 

@@ -34,8 +34,9 @@ inline constexpr size_t kManyFolds = 32;
 // Adds `fold` unless it is already listed or the list has kManyFolds entries.
 void add_fold(std::vector<int32_t>& folds, int32_t fold);
 
-// These return references to the user column, or the item column, of both sets in `split`, and to
-// the dictionary that maps the ids in the file to the consecutive numbers in that column.
+// These return references to the user column, or the item column, of the training and test ratings
+// in `split`, and to the dictionary that maps the ids in the file to the consecutive numbers in
+// that column.
 IdColumn users_of(RatingsSplit& split);
 IdColumn items_of(RatingsSplit& split);
 

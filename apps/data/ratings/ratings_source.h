@@ -41,11 +41,11 @@ struct SourcedRatings {
   std::map<std::string, double> facts;
 };
 
-// Loads the ratings, and numbers the users and the items. `before` holds the row names of an
-// earlier model, in the format of row_names(). Users and items that occur only there get the
-// highest numbers. `cache_options` configures the disk cache of parsed data. `run` executes parts
-// of the loading, possibly on several threads. `seed` is used only to generate ratings. Throws
-// Error, naming the file and the line.
+// Loads the ratings, and numbers the users and the items. `before` holds the names of an earlier
+// model's users and items, in the format of row_names(). Users and items that occur only there get
+// the highest numbers. `cache_options` configures the disk cache of parsed data. `run` executes
+// parts of the loading, possibly on several threads. `seed` is used only to generate ratings.
+// Throws Error, naming the file and the line.
 SourcedRatings load_ratings(const RatingsSource& from, const DataOptions& data, uint64_t seed,
                             const CacheOptions& cache_options, const Dictionary& before,
                             const Runner& run);

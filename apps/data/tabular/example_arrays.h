@@ -56,8 +56,8 @@ class ExampleRows {
   // An upper bound on how many entries for_entries() yields for this row (example).
   size_t max_entries(size_t row) const { return offset_[row + 1] - offset_[row]; }
 
-  // Calls take(feature, value) for each entry of a row. In a dense matrix, zeros are skipped except
-  // in columns where fewer than half of the values are zero.
+  // Calls take(feature, value) for each entry of a row. In a dense matrix, zeros are skipped in the
+  // columns in which at least half of the values are zero.
   template <class Take>
   [[gnu::always_inline]] void for_entries(size_t row, Take&& take) const {
     const uint32_t* const index = arrays_.index.empty() ? nullptr : arrays_.index.data();

@@ -33,7 +33,7 @@ struct NamedExamples : SparseSplit {
   // For numeric labels: the mean that was subtracted from them, and their standard deviation.
   double mean = 0, spread = 1;
   // A text that is appended to the description of the data that the user sees, such as the name of
-  // the label's column and its two classes: "; the label is click, 1 against 0".
+  // the label's column and its positive and negative class: "; the label is click, 1 against 0".
   std::string about;
   std::string form;  // ExamplesForm::text()
 

@@ -40,7 +40,7 @@ struct SparseExamples {
   // Turns off the operating system's read-ahead, so that only rows that are fetched or used are
   // loaded from disk.
   void disable_read_ahead() const;
-  // Starts loading these rows from disk. It waits only for their entries in `offset`.
+  // Starts loading these rows from disk. It blocks only to read their positions from `offset`.
   void fetch(std::span<const Rows> rows) const;
   // Call this before reading rows that may be mapped from disk. Throws DiskError if their checksums
   // show that they are damaged.

@@ -27,8 +27,8 @@ struct TableForm {
 // the chunk's lines and holds any parse error. A "word" is a categorical value or a word of a text
 // column, and each word has a feature of its own.
 struct TablePart : PartLines {
-  // The feature numbers of all rows, unsorted within a row. When the chunk of a test file is
-  // appended to the examples, its new words become Dictionary::kNone and are skipped.
+  // The feature numbers of all rows, unsorted within a row. A test file adds no features, so its
+  // new words are dropped (marked as Dictionary::kNone) when the chunk is appended to the examples.
   std::vector<uint32_t> index;
   std::vector<float> value;  // of these features
   std::vector<size_t> end;   // by row: where its features end

@@ -71,7 +71,7 @@ struct TablePlan {
   std::vector<TableColumn> columns;
   size_t label = 0;  // the index of the label in `columns`
   size_t lines = 0;  // how many lines were examined
-  // The number of distinct labels, or 0 if they are numbers and there are not exactly two of them.
+  // The number of distinct labels. For numeric labels it is 0, unless there are exactly two.
   size_t classes = 0;
   bool lines_repeat = false;  // most lines occur more than once
   // The number of features that encode numbers and dates. They are numbered from 0, and the

@@ -32,9 +32,9 @@ class DenseConv : public DenseLayerOp {
   const DenseKernels& kernels_;
   // The numbers of values that a filter reads, of filters, and of pixels in an input image.
   size_t inputs_, outputs_, pixels_;
-  // A pixel's *patch* is the window that a filter covers there. at_* has the offset of each patch
-  // within an image, and patch_* the offsets of the values within a patch. *_in_ is for the input,
-  // and *_sums_ for d_sums_.
+  // A pixel's *patch* is the window that a filter covers there. at_in_ has the offset of each patch
+  // within an input image, and patch_in_ the offsets of the values within a patch. at_sums_ and
+  // patch_sums_ are the same for d_sums_.
   std::vector<uint32_t> at_in_, patch_in_, at_sums_, patch_sums_;
   // The filters' outputs for one image, before the bias, ReLU and pooling.
   Arena<float> sums_;              // an Arena is an array of fixed size

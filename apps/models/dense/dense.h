@@ -32,12 +32,12 @@ struct DenseOptions {
   float l2 = 0;       // weight decay, also for biases
   float clip = 0;     // the largest norm of a step's gradient; 0: no clipping
   float dropout = 0;  // share of the outputs of hidden layers that a step leaves out
-  // The number of examples in one step of one worker, before it is adapted to `parallelism`.
+  // The batch size for one process. Each worker's is derived from it (models/step_scaling.h).
   uint32_t batch = 64;
   DenseAugmentation change;  // the augmentation of training images
   // The examples are divided into *blocks*, the parts that are assigned to one worker at a time.
-  uint32_t workers = 1;     // this many blocks can be trained at the same time
-  Parallelism parallelism;  // how many workers there are, and how they synchronise
+  uint32_t workers = 1;     // the threads on all nodes; determines the number of blocks
+  Parallelism parallelism;  // how they synchronise; used to scale `batch` and `rate`
   uint64_t seed = 1;
 
   float usual_rate() const {
@@ -69,7 +69,7 @@ struct DenseInput {
 };
 
 // Computes accuracy and log_loss from three sums: the correct predictions, the losses and the
-// examples. Returns none if there are no examples.
+// examples. Returns an empty list if there are no examples.
 std::vector<Metric> dense_metrics(std::span<const double> sums);
 
 // Implements Task, the interface through which a model is trained and evaluated (models/task.h).

@@ -1,7 +1,7 @@
 // Computes one fully connected or convolutional layer of the built-in neural network (the model
 // `dense`) for a batch: its output, and the gradients of its weights and input.
 //
-// Thread safety: belongs to one worker. The constructors allocate all memory.
+// Thread safety: belongs to one worker. Some buffers are allocated on first use, and then reused.
 #pragma once
 
 #include <memory>
@@ -65,8 +65,8 @@ class DenseLayerOp {
   virtual void backward(const RowPlaces& weights, const DensePlanes& in, const DensePlanes& out,
                         float* d_out, float* d_in, size_t n, float scale) = 0;
 
-  // The gradient of the weights, in rows like theirs, with one float for each output unit or
-  // filter of the layer.
+  // The gradient of the weights. Like the weights, it has a row for each input and one for the
+  // biases. A row has one float for each output unit or filter of the layer.
   virtual float* gradient() = 0;
 
   // Like backward(), but adds the gradient times `scale` directly to the weights, so a negative

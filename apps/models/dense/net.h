@@ -2,7 +2,8 @@
 // cross-entropy loss, and the gradients of all weights. This is Hemiola's built-in model `dense`,
 // hence the prefix of the names, but its layers may also be convolutional.
 //
-// Thread safety: belongs to one worker. The constructor and the first use allocate all memory.
+// Thread safety: belongs to one worker. The constructor and the first forward and backward passes
+// allocate all memory.
 #pragma once
 
 #include <memory>
@@ -33,8 +34,8 @@ class DenseNet {
   // Computes the scores of n examples. weights[l] has the addresses of the rows of layer l's weight
   // matrix. backward() applies the same dropout.
   void forward(std::span<const RowPlaces> weights, size_t n, const DenseDropout& dropout = {});
-  // After forward(): the score of each class for example i. In the last layer's output, the
-  // "image" of an example consists of these scores, and image() is its size in floats.
+  // After forward(): the score of each class for example i. The last layer's output stores them as
+  // one image per example, and image() is the number of floats in an image.
   std::span<const float> scores(size_t i) const {
     return {planes_.back().begin(i), planes_.back().image()};
   }

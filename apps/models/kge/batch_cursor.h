@@ -1,8 +1,8 @@
 // Iterates over the batches of a block of (head, relation, tail) triples, for knowledge graph
 // embedding (KGE). A block is the part of the data that a worker is assigned at once. The cursor
-// prefetches the embedding rows and requests the negatives (randomly drawn wrong answers) of each
-// batch several steps before they are needed, and near the end of a block it does so for the
-// worker's next block.
+// prefetches the embedding rows and asks the sampler for the negatives (randomly drawn wrong
+// answers) of each batch several steps before they are needed, and near the end of a block it does
+// so for the worker's next block.
 #pragma once
 
 #include <algorithm>

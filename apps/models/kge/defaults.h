@@ -32,8 +32,8 @@ class KgeDefaults {
   // Maps a setting's name to its value, both as a user would write them in `key=value`.
   using Values = std::map<std::string, std::string>;
 
-  // A number that the user has given for a setting in which 0 is a valid value, and so cannot stand
-  // for "auto". name() returns the number as text.
+  // A number that the user has given. It is for settings where 0 cannot stand for "auto", because 0
+  // is a valid value. name() returns the number as text.
   template <class Number>
   struct Explicit {
     Number value;

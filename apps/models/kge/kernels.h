@@ -75,8 +75,8 @@ struct KgeKernels {
   // Scores of n answers to one question; each is a row of k floats.
   void (*match)(KgeMatch match, const float* q, const RowPlaces& rows, size_t n, size_t k,
                 float* scores) = nullptr;
-  // For one question and one answer with this score: adds w times the score's gradient with respect
-  // to q to dq, and w times that with respect to e to de.
+  // For one question and one answer with this score: dq += w * (gradient of the score with respect
+  // to q), and de += w * (gradient of the score with respect to e).
   void (*match_gradient)(KgeMatch match, const float* q, const float* e, size_t k, float score,
                          float w, float* dq, float* de) = nullptr;
 

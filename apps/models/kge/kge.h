@@ -68,8 +68,8 @@ enum class KgeSharing : uint8_t {
   own      // a set for each question
 };
 
-// AdaGrad stores a sum of squared gradients for each `value`, or for each `row` only the mean of
-// these sums. The latter needs half the memory and traffic.
+// What AdaGrad stores. `value`: a sum of squared gradients for each value. `row`: only the mean of
+// these sums for each row, which needs half the memory and traffic.
 enum class KgeState : uint8_t { value, row };
 
 struct KgeOptions {
@@ -118,12 +118,12 @@ class KgeTask : public Task {
   ~KgeTask() override;
 
   std::vector<TableSpec> tables() const override;
-  // Which ranges of rows stand for entities, relations and inverse relations, so that a resumed run
-  // can match the rows to new data.
+  // Which ranges of rows stand for entities, relations and reciprocal relations (r'), so that a
+  // resumed run can match the rows to new data.
   std::vector<std::vector<RowKind>> row_kinds() const override;
   // The distributions from which negatives are drawn.
   std::vector<SamplerSpec> samplers() const override;
-  // Writes the known true triples, which are saved with the model.
+  // Writes the triples of train, valid and test, which are saved with the model.
   void known(const std::function<void(std::string_view)>& write) const override;
   // A worker is told its next block in advance, so that it can prefetch rows.
   bool looks_ahead() const override { return true; }
@@ -148,7 +148,7 @@ class KgeTask : public Task {
 
  private:
   KgeBlockLayout cut() const;  // divides the training triples into blocks and batches
-  // How often each row of a table is in a training triple, plus `initial`.
+  // For each row of a table: `initial` plus the number of its occurrences in the training triples.
   std::vector<float> uses_of_rows(TableId table, float initial = 0) const;
   // How many steps all workers together have taken when this worker ends a batch of its block, if
   // all workers are equally fast.

@@ -5,7 +5,7 @@
 // proposes only new triples, and filtered ranking, the evaluation that ranks a true answer only
 // against answers that are not known to be true. The model's saved settings name the files that the
 // triples came from, but a saved model must not make its reader open files outside its folder. So
-// that folder holds the triples too, in known.txt. This file has a line "HEAD RELATION TAIL" of row
+// that folder holds the triples too, in known.txt, which has a line "HEAD RELATION TAIL" of row
 // numbers in the embedding tables for each triple of the training file (the setting data.train),
 // then an empty line, then the triples of the validation and test files (data.valid and data.test).
 #pragma once
@@ -24,7 +24,7 @@ namespace hemiola {
 void write_known_triples(const KgeData& data, const std::function<void(std::string_view)>& write);
 
 struct KnownTriples {
-  Triples training;    // of data.train, including the part that was held out for testing
+  Triples training;    // of data.train, including any that were split off as the test set
   Triples evaluation;  // of data.valid and data.test
   // Earlier versions of Hemiola saved no triples. For their models the data files are looked for in
   // the output folder of the training run. If the training file is not there, `missing_training`

@@ -17,9 +17,9 @@ struct SavedGraph {
   // `options` are the settings with which the model was trained.
   SavedGraph(const KgeOptions& options, const ModelReader& model);
 
-  // Returns the (head, relation, tail) triples of `file.train`, the training set of parsed data,
-  // with each entity and relation given as its row number in this model. They are matched by name,
-  // and one that the model does not have becomes Dictionary::kNone.
+  // Returns the (head, relation, tail) triples of the training set `file.train`, with each entity
+  // and relation given as its row number in this model. They are matched by name, and one that the
+  // model does not have becomes Dictionary::kNone.
   Triples in_rows(const TripleData& file) const;
 };
 

@@ -46,14 +46,16 @@ class KgeShared : public KgeTrainer {
   // Copies the negatives' embeddings to columns_ and rows_.
   void pack_negatives();
   double train_chunk(const KgeBatch& batch, size_t first, size_t count);
-  // Combines the question's given entity and relation into its vector, and stores that in q_.
+  // Combines the question's given entity and relation into its query vector, against which the
+  // possible answers are scored, and stores that in q_.
   void ask(const Question& question);
   // Scores all negatives for the chunk's questions, whose number is `questions`.
   void score(size_t questions);
   // Returns the question's loss, and replaces its scores by the loss's derivatives.
   double loss_gradients(const Question& question);
-  // Two ways to propagate these derivatives to dq_ and to the negatives' gradients; uses_products()
-  // selects one. `first` is set for the first chunk.
+  // Two ways to propagate these derivatives to dq_ and to the negatives' gradients: by matrix
+  // products if uses_products(), and otherwise, as for l1 distances, without them. `first` is set
+  // for the first chunk.
   void backward_by_distances(size_t questions);
   void backward_by_products(size_t questions, bool first);
   // Computes the gradients of the question's own entities and relation.

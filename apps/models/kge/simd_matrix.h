@@ -23,7 +23,7 @@ using Matrix = Packed<2, kPanel>;
 
 // Packs n rows of k floats, whose addresses `rows` gives, as the columns of a k x n matrix.
 void pack_columns(const RowPlaces& rows, size_t n, size_t k, float* packed) {
-  // Fills all k rows of the packed matrix, beginning with row 0.
+  // The arguments k, 0, k mean: fill k rows, from row 0 on, of a packed matrix that has k rows.
   Matrix::pack_columns(rows, n, k, 0, k, packed);
 }
 

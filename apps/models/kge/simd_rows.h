@@ -1,11 +1,11 @@
 // The SIMD implementations of the kernels for knowledge-graph embeddings that work on single rows
 // (embedding vectors). kernels.h documents each function, and simd.cc includes this file.
 //
-// Each struct ...Part is the body of a loop. sweep(n, 0, part) (kernels/vec_pack.h) runs the loop
-// over the indices 0 .. n - 1 by calling run<W>(i), which handles W floats from index i on. `q` is
-// the vector of a query such as (head, relation, ?), `e` that of a candidate entity, and `dq` and
-// `de` are their gradients. A complex row has its real parts first, and its imaginary parts from
-// index `half` on.
+// Each struct ...Part is the body of a loop. sweep(n, first, part) (kernels/vec_pack.h) runs the
+// loop over the indices first .. n - 1 by calling run<W>(i), which handles W floats from index i
+// on. `q` is the vector of a query such as (head, relation, ?), `e` that of a candidate entity, and
+// `dq` and `de` are their gradients. A complex row has its real parts first, and its imaginary
+// parts from index `half` on.
 //
 // kWidth is the number of floats in a SIMD register, and Floats<W> is a vector of W floats. On such
 // vectors, root() is the square root, inverse_root() its reciprocal, magnitude() the absolute value
@@ -330,7 +330,7 @@ void update(float* row, float* g, const KgeUpdate& step) {
 }
 
 // The loop body of count(). `above` and `equal` hold one counter for each lane of a full register.
-// The ..._rest members count among the last scores, which do not fill a register.
+// The ..._rest members are the counters for the last scores, which do not fill a register.
 struct CountPart {
   const float* scores;
   float than;

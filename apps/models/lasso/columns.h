@@ -48,9 +48,9 @@ struct FeatureColumns {
   double centre(uint32_t feature) const { return length(feature) == examples ? mean[feature] : 0; }
   double centred_mean(uint32_t feature) const { return mean[feature] - centre(feature); }
 
-  // dot() returns the dot product of the feature's column with `with`, and add() adds `times` times
-  // the column to `to`. Both vectors have a number for each example. Results do not depend on the
-  // instruction set.
+  // dot() returns the dot product of the feature's column with `with`, and add() adds the column,
+  // multiplied by `times`, to `to`. Both vectors have a number for each example. Results do not
+  // depend on the instruction set.
   double dot(uint32_t feature, std::span<const double> with) const;
   void add(uint32_t feature, double times, std::span<double> to) const;
 

@@ -1,6 +1,6 @@
 // The Lasso by coordinate descent along a path of penalties (Friedman, Hastie and Tibshirani 2010).
-// Minimises mean (score - label)^2 / 2 + l1 |w| + l2 / 2 |w|^2, without penalties for the bias. The
-// *score* is the model's prediction for an example.
+// Minimises mean (score - label)^2 / 2 + l1 |w|_1 + l2 / 2 |w|_2^2, without penalties for the bias.
+// The *score* is the model's prediction for an example.
 //
 // There is one table (matrix of parameters), "weights", with a row for each feature and then one
 // for the bias. Each worker derives the residuals from the weights that it sees, so neither a
@@ -18,7 +18,7 @@
 namespace hemiola {
 
 struct LassoOptions {
-  double l1 = 0;  // 0: a hundredth of the smallest penalty that makes all weights 0
+  double l1 = 0;  // 0: a hundredth of the smallest L1 penalty that makes all weights 0
   double l2 = 0;
   // The fraction of the way to its optimum that a weight moves in one update. 0 chooses it
   // automatically: the whole way, or less when the objective rises.
@@ -50,17 +50,18 @@ class LassoTask : public Task {
   BlockPlan plan(uint32_t workers) const override;
   LossSum train(const Work& work, Parameters& params) const override;
 
-  // The metrics are rmse, nonzeros, objective and to_gain. The last is the relative decrease of the
-  // objective if one weight took its best value, summed over all weights. It is 0 only at the
-  // solution. An evaluation is divided into parts, which workers compute separately. Each part adds
-  // its statistics to `sums`, which has metric_sums() entries, and metrics() gets the totals.
+  // The metrics are rmse, nonzeros, objective and to_gain. Each weight has a gain, the decrease of
+  // the objective if that weight alone took its best value. to_gain is the sum of these gains
+  // divided by the objective, and is 0 only at the solution. An evaluation is divided into parts,
+  // which workers compute separately. Each part adds its statistics to `sums`, which has
+  // metric_sums() entries, and metrics() gets the totals.
   uint32_t evaluation_parts() const override;
   size_t metric_sums() const override;
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
   std::vector<Metric> metrics(std::span<const double> sums) const override;
 
   double l1() const { return options_.l1; }
-  // The smallest penalty for which all weights are 0.
+  // The smallest L1 penalty for which all weights are 0.
   double l1_for_none() const { return l1_for_none_; }
   // The L1 penalty in an epoch. It falls from l1_for_none() to l1() within the first half of the
   // epochs.

@@ -23,7 +23,7 @@ struct LdaBlock {
   // The distinct words, in the order of `tokens`.
   std::vector<uint32_t> words;
   std::vector<uint32_t> first = {0};  // where each word begins in `tokens`
-  std::vector<uint32_t> earlier;      // how often each word occurs in the corpus before this block
+  std::vector<uint32_t> earlier;      // how often words[i] occurs in earlier blocks
   std::vector<uint32_t> steps = {0};  // where each step begins in `words`
 
   // The tokens of the word words[i].
@@ -35,9 +35,9 @@ struct LdaBlock {
   }
 };
 
-// Makes the blocks for a job of `workers` workers. `layout` describes the model's tables, and gives
-// the order of the words. A step has about `batch` tokens, and the tokens of one word in a block
-// are never split between steps. `documents` must outlive the blocks.
+// Makes the blocks for a job of `workers` workers. `layout` describes the model's parameter
+// matrices, and gives the order of the words. A step has about `batch` tokens, and the tokens of
+// one word in a block are never split between steps. `documents` must outlive the blocks.
 std::vector<LdaBlock> cut_documents(const Documents& documents, const LdaLayout& layout,
                                     uint32_t workers, uint32_t batch);
 

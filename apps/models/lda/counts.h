@@ -72,7 +72,7 @@ class LdaCounts {
 
  private:
   // How many tokens' topics fit into one row of the table "tokens". Such a row has kTokenRow
-  // floats, and each float holds in_float() topics.
+  // floats, and each float holds in_float() topics as the digits of a whole number.
   uint64_t in_row() const { return uint64_t{LdaLayout::kTokenRow} * layout_.digits().in_float(); }
   // The rows with the keys begin .. end - 1.
   std::vector<float*> rows(TableId table, uint64_t begin, uint64_t end, Access access);

@@ -27,8 +27,8 @@ struct LdaKernels {
   static const LdaKernels plain, baseline, avx2, avx512;
 
   // Draws an entry with a probability proportional to its mass, given a uniform u in [0, 1). `rest`
-  // is the mass of choosing none of them. If none is chosen, which rounding can also cause, the
-  // result is n or more. Which u gives which entry depends on the instruction set.
+  // is the mass of one more outcome, "no entry". For that outcome, which rounding can also cause,
+  // the result is n or more. Which u gives which entry depends on the instruction set.
   size_t (*draw)(const LdaMasses& masses, const float* document, float rest, float u) = nullptr;
   // weight = (word + beta) * per_token, for n topics. `word` has a word's count in each topic,
   // `beta` is the Dirichlet prior of words, and `per_token` is 1 / (the topic's tokens + the sum of

@@ -39,7 +39,8 @@ class LdaTask final : public Task {
   LdaTask(const DocumentSet& data, const LdaOptions& options);
 
   std::vector<TableSpec> tables() const override { return layout_.tables(); }
-  // For each table, what its rows stand for. Only the table with a row per word has an entry.
+  // For each table, what its rows stand for. The list is empty except for the table that has a row
+  // per word.
   std::vector<std::vector<RowKind>> row_kinds() const override;
   // The list of blocks. The argument, a number of workers, is ignored.
   BlockPlan plan(uint32_t) const override;

@@ -47,8 +47,8 @@ class LdaEvidence {
   const double alpha_sum_;
   // Sums over documents: by topic k, of reciprocals(alpha[k], the document's tokens in k).
   std::vector<double> topics_;
-  // The sum of reciprocals(alpha_sum_, a document's length), the sum of reciprocals(beta, count)
-  // over all pairs of word and topic, and the number of tokens.
+  // documents_ sums reciprocals(alpha_sum_, length) over the documents. words_ sums
+  // reciprocals(beta, count) over all pairs of word and topic. tokens_ counts the tokens.
   double documents_ = 0, words_ = 0, tokens_ = 0;
   std::vector<float> seen_;       // the current document's tokens by topic; zeros between documents
   std::vector<float> per_token_;  // by count n: reciprocals(beta, n) / n

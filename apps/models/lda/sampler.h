@@ -9,7 +9,7 @@
 //
 // Two samplers draw from exactly this distribution. `dense` sums up this expression over all
 // topics. `sparse` splits (word[k] + beta) into its two terms, and sums up the first only over the
-// topics that the word has, as do Yao et al., "Efficient Methods for Topic Model Inference on
+// topics with word[k] > 0, as do Yao et al., "Efficient Methods for Topic Model Inference on
 // Streaming Document Collections" (KDD 2009). It draws from the term with beta by rejection
 // sampling, whose proposal distribution treats every topic as if it had the smallest total[k].
 #pragma once
@@ -100,9 +100,9 @@ class LdaSampler {
   std::vector<float> per_token_;  // 1 / (total + words * beta)
   float max_per_token_ = 0;       // none of them is larger
 
-  // For the sparse sampler: list_ has the listed_ topics of the current word, and entry_of_ maps a
-  // topic to its index there. list_alpha_ and list_weight_ have each entry's alpha and word_[k] *
-  // per_token_[k]. Weights after the last entry are 0.
+  // For the sparse sampler: the first listed_ entries of list_ are the topics with word_[k] > 0,
+  // and entry_of_ maps a topic to its index there. list_alpha_ and list_weight_ have each entry's
+  // alpha and word_[k] * per_token_[k]. Weights after the last entry are 0.
   uint32_t listed_ = 0;
   std::vector<uint32_t> list_, entry_of_;
   std::vector<float> list_alpha_, list_weight_;

@@ -22,7 +22,7 @@ struct SparseSpans {
   std::span<const float> value;  // empty: all values are 1
   std::span<const float> label;
   // Set if the examples are in a memory-mapped file, which caches the parsed data set. Their pages
-  // must then be loaded and verified through this object before they are read.
+  // must then be loaded, and their checksums verified, through this object before they are read.
   const SparseExamples* on_disk = nullptr;
 
   size_t rows() const { return label.size(); }  // the number of examples

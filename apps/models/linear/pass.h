@@ -32,7 +32,7 @@ class LinearPass {
   float score(uint32_t example, const uint32_t* numbers, const Rows& rows);
   // Updates the weights for the example last scored; `slope` is the derivative of its loss with
   // respect to the score. Changes by other threads are not lost if `latches`, the spin locks that
-  // protect rows, are enabled (Latches::needed()).
+  // protect rows, were constructed with `needed` set to true.
   void learn(float slope, const Rows& rows, Latches& latches);
 
   // How many examples ahead to prefetch rows.

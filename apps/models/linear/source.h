@@ -21,14 +21,14 @@ struct LoadedExamples {
   // the mean of the labels.
   std::map<std::string, double> facts;
 
-  // If the numeric columns of tabular data each become a single feature (TableUse::plain), they are
-  // the first features, and this is their number. Otherwise it is 0.
+  // For tabular data under TableUse::plain, the number of features that encode numbers and dates,
+  // which come before all other features. In all other cases it is 0.
   uint32_t plain_numbers = 0;
 
   // Parsed data can be cached on disk, and that cache can also hold results that are computed from
   // the training set. Returns the cache key for the result that is called `name`.
   CacheSource derived_source(const std::string& name) const;
-  // Combines these examples with their task, the model that trains on them (models/task.h).
+  // Bundles these examples with `task`, the model and its training code (models/task.h).
   // REQUIRES: the task's first parameter table has a row for each feature, then one for the bias.
   LoadedTask with(std::unique_ptr<const Task> task) const;
 };
@@ -47,7 +47,7 @@ struct LoadedClasses {
 
 class ExampleSource {
  public:
-  // `use` is the kind of model for which the columns of tabular data are encoded as features.
+  // `use` is the kind of model, which decides how the columns of tabular data become features.
   explicit ExampleSource(TableUse use = TableUse::linear) : use_(use) {}
 
   // Tells the parser `s` which settings exist for the file format or generator that `data` selects.

@@ -42,9 +42,9 @@ class WeightsTask : public Task {
   }
 
   // Returns the plan for `merge`: the nodes' changes to a row are added up, and the sum is scaled
-  // down according to AdaGrad's sums. `rate` is the learning rate times a factor, because the
-  // updates to the rows of an example's features add up in its prediction. The subclass estimates
-  // that factor from the data. `uses` says for each row how many examples have its feature.
+  // down so that it does not overshoot. How much follows from AdaGrad's sums and from `rate`, the
+  // learning rate times the subclass's estimate of how many rows move one example's prediction in
+  // the same direction. `uses` says for each row how many examples have its feature.
   //
   // In the result, `times` says how often per epoch each row is merged, which is
   // sqrt(uses / kUsesForOneMerge). `examples` is how many examples a node must process between two

@@ -46,8 +46,8 @@ struct MfOptions {
   RateSchedule schedule;
   float l2 = 0.05f;       // each rating adds this penalty for its two rows
   float bias_l2 = 0.02f;  // the same for their biases
-  // The range of the initial factors. With a larger one, training is faster at first, but the
-  // final model is worse.
+  // The initial factors and biases are uniform between -init_scale and init_scale. With a larger
+  // value, training is faster at first, but the final model is worse.
   float init_scale = 0.03f;
   // The normalisation that was saved in the checkpoint from which training resumes. If it is not
   // set, it is computed from the ratings.
@@ -110,8 +110,8 @@ class MfTask : public Task {
   std::map<std::string, double> facts() const override;
   // Writes the rated items of each user, which are saved with the model (models/known_items.h).
   void known(const std::function<void(std::string_view)>& write) const override;
-  // The list of the blocks, which are assigned to workers. It depends on MfOptions::workers, not on
-  // the argument.
+  // The list of the blocks, which are assigned to workers. The argument is ignored, because the
+  // blocks are already fixed (see MfOptions::groups).
   BlockPlan plan(uint32_t workers) const override;
   // Trains on the block that `work` names. The loss is the squared error. Throws Error if it is no
   // longer finite.
@@ -120,9 +120,9 @@ class MfTask : public Task {
   // The loss of always predicting the mean rating.
   double baseline_loss() const override;
   // How the nodes' changes are combined under the scheme `merge`, a variant of local SGD: as their
-  // mean, or with AdaGrad as a sum that is scaled down for each row. That scaling is computed
-  // from the learning rate, doubled because two rows move each prediction, and from AdaGrad's
-  // epsilon, which is 1.
+  // mean, or with AdaGrad as a sum that is scaled down for each row according to the curvature of
+  // the loss. The plan has AdaGrad's epsilon, which is 1, and twice the learning rate, because the
+  // updates of the user's row and of the item's row both change a prediction.
   MergePlan merge_plan() const override {
     if (options_.optimizer != Optimizer::adagrad) return {};
     return {MergePlan::Rule::adagrad, 2 * options_.rate, 1};

@@ -21,10 +21,10 @@ class AlsTask final : public RankingTask {
   // Named numbers that are saved with the model.
   std::map<std::string, double> facts() const override;
   // Under the synchronisation scheme `merge`, nodes train their own copies of the model and combine
-  // their changes. The rule `short_sum` adds the changes up and clips the norm of the sum to 1.2,
-  // or to the norm of the largest single change if that is greater. An update that only one node
-  // has made is therefore not diluted. `times`, the number of merges of each row during an epoch,
-  // is all zeros, so rows are merged only at the end of an epoch.
+  // their changes. The rule `short_sum` adds up each row's changes and clips the Euclidean norm of
+  // the sum to 1.2, or to the norm of the largest single change if that is greater. An update that
+  // only one node has made is therefore not diluted. `times`, the number of merges of each row
+  // during an epoch, is all zeros, so rows are merged only at the end of an epoch.
   MergePlan merge_plan() const override {
     return {.rule = MergePlan::Rule::short_sum, .times = {std::vector<float>(users_ + items_)}};
   }

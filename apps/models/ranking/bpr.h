@@ -2,8 +2,9 @@
 // Each click, which is any sign that a user likes an item, is compared with an item that the user
 // has not clicked (a *negative*), and -log sigmoid(score of the clicked item - score of the
 // negative) is minimised: Rendle et al., BPR: Bayesian Personalized Ranking from Implicit Feedback
-// (UAI 2009). Of several drawn items the one that scores highest is the negative: Zhang et al.,
-// Optimizing Top-N Collaborative Filtering via Dynamic Negative Item Sampling (SIGIR 2013).
+// (UAI 2009). Several candidates are drawn, and the one with the highest score becomes the
+// negative: Zhang et al., Optimizing Top-N Collaborative Filtering via Dynamic Negative Item
+// Sampling (SIGIR 2013).
 //
 // Each user and each item has a row in a *table* (a matrix of parameters), which holds its
 // embedding, followed by AdaGrad's sum of squared gradients.
@@ -23,9 +24,10 @@ class BprTask final : public RankingTask {
   std::vector<TableSpec> tables() const override;
   std::vector<SamplerSpec> samplers() const override;  // how negatives are drawn
   // How nodes combine their updates when each trains its own copy of the model (merge_plan.h). They
-  // add up their changes to a row, and scale the total down according to AdaGrad's sums of squared
-  // gradients. That scaling needs the learning rate times the number of rows that move one
-  // prediction, which is 3: a user and two items. The last argument is AdaGrad's epsilon.
+  // add up their changes to a row, and scale the total down according to the loss's curvature,
+  // which is estimated from AdaGrad's sums of squared gradients. That scaling needs the learning
+  // rate times the number of rows on which the loss of one pair depends, which is 3: a user and two
+  // items. The last argument is AdaGrad's epsilon.
   MergePlan merge_plan() const override { return {MergePlan::Rule::adagrad, 3 * options_.rate, 1}; }
   // Divides the clicks into *blocks*, the units of work that are assigned to workers. A block has
   // all clicks of its users, so no other worker changes the rows of these users.

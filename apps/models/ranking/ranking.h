@@ -28,10 +28,10 @@ struct RankingOptions {
   // The L2 penalty. Under als it is scaled up with the mean numbers of clicks per user and per item
   // (AlsTask::penalty_). Under bpr it is used as it is.
   float l2 = 0.7f;
-  // Under als, how far a row moves towards its least-squares solution. Under bpr, the learning
-  // rate.
+  // Under als, the fraction of the way that a row moves towards its least-squares solution. Under
+  // bpr, the learning rate.
   float rate = 1;
-  uint32_t batch = 4096;    // clicks in a step
+  uint32_t batch = 4096;    // clicks in a minibatch
   bool knows_test = false;  // whether RankingTask::known() lists the test clicks too
   // When an earlier model is trained further: the clicks that were saved with it, sorted.
   // RankingTask::known() lists them too.
@@ -40,14 +40,14 @@ struct RankingOptions {
   uint64_t seed = 1;
 };
 
-// The score of an item that cannot be recommended. A test click on it counts as a miss, even if
-// there are too few other items to fill the list of recommendations.
+// The score of an item that a saved model does not know, and so cannot recommend. A test click on
+// it counts as a miss, even if there are too few other items to fill the list of recommendations.
 inline constexpr float kUnknownItemScore = -1e30F;
 
 class RankingTask : public Task {
  public:
-  // Throws Error when there is nothing to learn. Without `test`, the model is evaluated on the
-  // training clicks.
+  // Throws Error if `clicks` is empty. Without `test`, the model is evaluated on the training
+  // clicks.
   RankingTask(Clicks clicks, std::optional<Clicks> test, const RankingOptions& options);
 
   std::vector<TableSpec> tables() const override;
@@ -61,10 +61,11 @@ class RankingTask : public Task {
   // model, so that it does not recommend items that a user has already seen.
   void known(const std::function<void(std::string_view)>& write) const override;
 
-  // The evaluation ranks each user's test items among the items that other users, but not this one,
-  // clicked in the training set. It uses at most 10,000 users. These are divided into
-  // evaluation_parts() parts, which workers evaluate separately. evaluate() adds the results of one
-  // part to `sums`, whose length is metric_sums(), and metrics() gets the totals over all parts.
+  // The evaluation ranks each user's test items among the items that occur in the training set,
+  // except those that this user has clicked there. It uses at most 10,000 users. These are divided
+  // into evaluation_parts() parts, which workers evaluate separately. evaluate() adds the results
+  // of one part to `sums`, whose length is metric_sums(), and metrics() gets the totals over all
+  // parts.
 
   uint32_t evaluation_parts() const override;
   size_t metric_sums() const override;

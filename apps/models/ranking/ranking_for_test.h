@@ -73,7 +73,8 @@ struct Learner {
     return all;
   }
   // The embedding with this key, without the optimiser's state that may follow it in its row.
-  // That state is one float, and exists if `value_columns` is not 0.
+  // That state is one float, and exists if `value_columns` (the number of parameters in a row, or 0
+  // for the whole row) is not 0.
   std::vector<double> row(uint32_t key) {
     const auto row = tables.row(kTable, Key{key});
     return {row.begin(), row.end() - (task.tables()[0].value_columns > 0)};

@@ -2,10 +2,10 @@
 // similarities that people have given them. A word is identified by its index in the vocabulary.
 //
 // The analogy "a is to b as c is to d" is answered correctly if, of all words except a, b and c, d
-// has the largest cosine with b - a + c. All vectors have length 1 (3CosAdd: Mikolov, Yih, Zweig:
-// "Linguistic Regularities in Continuous Space Word Representations", NAACL 2013). The vocabulary
-// is divided into parts that workers evaluate separately. Each part counts how many of its words
-// have a larger cosine than d, and the counts are added up.
+// has the largest cosine with b - a + c. All vectors are first scaled to length 1 (3CosAdd:
+// Mikolov, Yih, Zweig: "Linguistic Regularities in Continuous Space Word Representations", NAACL
+// 2013). The vocabulary is divided into parts that workers evaluate separately. Each part counts
+// how many of its words have a larger cosine than d, and the counts are added up.
 #pragma once
 
 #include <array>

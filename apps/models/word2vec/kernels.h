@@ -38,7 +38,7 @@ struct Word2VecKernels {
   // Takes a gradient step for each input row in turn, which updates it and all output rows of its
   // group. Returns the sum of the losses, each taken just before its step: -log sigmoid(x.y) for
   // the positive word, and -log sigmoid(-x.y) for negative samples. Other threads may change the
-  // same rows; then single floats of their changes or ours may be lost.
+  // same rows without locks, so some updates of individual floats may be lost.
   double (*train)(const Word2VecGroups& groups, const RowPlaces& input, const RowPlaces& output,
                   const Word2VecStep& step) = nullptr;
 

@@ -28,8 +28,9 @@ class Word2VecPass {
  public:
   using Block = Word2VecWindows::Block;
 
-  // All arguments must outlive it. `next` has the first steps of the worker's next block, and may
-  // be empty. `kernels` are the inner loops of the training, compiled for this CPU.
+  // All arguments must outlive it. `next` is the beginning of the worker's next block, whose rows
+  // are requested in advance; it may be empty. `kernels` are the inner loops of the training,
+  // compiled for this CPU.
   Word2VecPass(const Word2VecShape& shape, const Word2VecKernels& kernels, const Block& block,
                const Block& next, Parameters& params);
 

@@ -34,7 +34,7 @@ struct Word2VecOptions {
   enum class Sharing : uint8_t { own, window };
 
   uint32_t dim = 100;
-  uint32_t window = 5;     // at most, on each side; a centre word draws a size from 1 .. window
+  uint32_t window = 5;     // words on each side; each centre word draws a size from 1 .. window
   uint32_t negatives = 5;  // for each pair of words, or each centre word
   Sharing sharing = Sharing::own;
   float power = 0.75f;  // words are drawn as negatives in proportion to count ^ power
@@ -95,10 +95,10 @@ class Word2VecTask : public Task {
 
   // An evaluation is divided into parts, which are distributed among the workers. Each part adds
   // its results to `sums`, which has metric_sums() elements, and metrics() gets the totals over all
-  // parts. The metrics analogy, semantic and syntactic are the shares of correct answers among all,
-  // the semantic and the syntactic analogies. Each data set of word similarities has one metric:
-  // the rank correlation between its scores and the similarities of the vectors. held_out_loss is
-  // the training loss on held-out sentences. Metrics without questions or sentences are left out.
+  // parts. The metrics analogy, semantic and syntactic are the accuracy on all analogies, on the
+  // semantic ones and on the syntactic ones. Each data set of word similarities has one metric: the
+  // rank correlation between its scores and the similarities of the vectors. held_out_loss is the
+  // training loss on held-out sentences. A metric is left out if there are no data for it.
   uint32_t evaluation_parts() const override {
     return evaluation_.parts() + (held_out_ ? held_out_->parts() : 0);
   }

@@ -10,10 +10,10 @@
 // last knew it to have. Both ends track those by adding up the decoded differences, as in
 // schemes/link_copies.h, so the codec's error is part of the next difference.
 //
-// The owner encodes the deltas, and chooses its own delta so that all add up to zero. The sum over
-// the group is therefore preserved whatever the codec drops. What the codec drops from a delta is
-// not added to a later delta, so `groups` accepts only codecs with small errors, namely bf16 and
-// quantisation to 8 or 4 bits (require_codec_fits()).
+// The owner encodes the other members' deltas, and subtracts what they decode to from its own
+// values. The sum over the group is therefore preserved whatever the codec drops. What the codec
+// drops from a delta is not added to a later delta, so `groups` accepts only codecs with small
+// errors, namely bf16 and quantisation to 8 or 4 bits (require_codec_fits()).
 //
 // When two groups average with each other (a *trade*), the difference between the two groups' means
 // goes to all members of both. Each range of values has one owner in each of the two groups, and

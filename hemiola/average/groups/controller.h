@@ -66,8 +66,8 @@ class GroupController {
   // Throws std::runtime_error for an invalid message. REQUIRES: it was sent under the plan that
   // this controller has.
   void on_message(const GroupMessage& message, Instant now);
-  // Declines a proposed trade. Also used for proposals that were made before the workers were last
-  // assigned to new groups, so that the other group does not wait for ever.
+  // Declines a proposed trade. Even a proposal that was made before the workers were last assigned
+  // to new groups must be declined, or the other group would wait for ever.
   static void decline(GroupSender& sender, const GroupHead& proposal);
   void on_timer(Instant now) { try_begin_round(now); }
 
@@ -104,8 +104,8 @@ class GroupController {
     std::vector<WorkerId> other_owners;  // its members that each hold a slice of its mean
     size_t left = 0;  // members that have not sent `done` or, once closed, `ended`
     // The controller that accepted the trade sends `done` and `ended` for its whole group, and the
-    // one that proposed it sends `close`. These say whether the other group's controller has sent
-    // `done` or `close`, and whether it has sent `ended`.
+    // one that proposed it sends `close`. `other_ready` is set when the other controller's `done`
+    // or `close` arrives, and `other_ended` when its `ended` does.
     bool other_ready = false, other_ended = false;
   };
   // The result of a round. Each of the `owners` holds one slice of it.
@@ -147,7 +147,7 @@ class GroupController {
   void run_trade();
   void try_close_trade();
   void try_end_trade();
-  // Once no round or trade is open, tells the idle members so.
+  // If the group is drained, tells the idle members so.
   void announce_drained();
 
   GroupSender& sender_;

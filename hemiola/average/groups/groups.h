@@ -44,9 +44,10 @@
 namespace hemiola {
 
 // Runs the scheme for the workers of one node, whose copies of the model are in `replica_group`.
-// That object is not one of the groups above: it stands for all workers of the job. Strategy is the
-// interface of averaging schemes. The node calls its methods when something happens, such as the
-// end of a worker's step (stepped()). They add their messages and timers to `out`.
+// That object is not one of the groups above: it describes all workers of the job, and which of
+// them run on this node. Strategy is the interface of averaging schemes. The node calls its methods
+// when something happens, such as the end of a worker's step (stepped()). They add their messages
+// and timers to `out`.
 class GroupRounds final : public Strategy {
  public:
   explicit GroupRounds(ReplicaGroup& replica_group);
@@ -58,7 +59,7 @@ class GroupRounds final : public Strategy {
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
   // A controller's timer has fired. `tag` is that worker's id plus 1.
   void on_timer(uint64_t tag, Instant now, Outbox& out) override;
-  // Whether all rounds and trades that this idle worker or its group has begun have ended.
+  // For an idle worker: whether every round and trade begun by it or its group is over.
   bool exchanges_complete(WorkerId worker) const override {
     return local_worker(worker).member.exchanges_complete();
   }
@@ -90,6 +91,8 @@ class GroupRounds final : public Strategy {
   GroupSettings settings() const;  // the job's options that a controller needs, such as S
   // Gives the worker a new GroupController if its plan makes it a controller, and otherwise none.
   void control(LocalWorker& s);
+  // Handles a message, keeps it for a later plan, or ignores it as too old. handle_in_plan() takes
+  // those that belong to the worker's current plan.
   void handle(LocalWorker& s, const GroupMessage& message, Instant now, Outbox& out);
   void handle_in_plan(LocalWorker& s, const GroupMessage& message, Instant now, Outbox& out);
   // Called after a controller has handled an event. Sets a timer, reports speeds or regroups, if
@@ -98,6 +101,8 @@ class GroupRounds final : public Strategy {
   void report(LocalWorker& s, Instant now);  // sends its members' step times to worker 0
   void on_speeds(const GroupMessage& message);
   // Sends the plan `next`, in a message that belongs to the older plan with the number `plan`.
+  // `kind` is `regroup` from worker 0 to a controller, and `regrouped` from a controller to its
+  // members.
   void send_plan(Kind kind, WorkerId from, WorkerId to, uint32_t plan, const GroupPlan& next);
   GroupPlan read_plan(const GroupMessage& message) const;
   // Adopts a new plan, and handles the messages that have waited for it.

@@ -9,7 +9,7 @@
 // be replaced during training. In a trade, two groups average the means of their last rounds.
 //
 // Everything travels in chunks, so that no buffer grows with the model. A *segment* is a range of
-// values whose chunks follow each other: a block in a round, and in a trade the overlap of a block
+// values whose chunks are sent in order: a block in a round, and in a trade the overlap of a block
 // of each group. A member adds the delta of a chunk as soon as it arrives, which is possible
 // because the deltas of all members add up to zero, so the overall mean is preserved in whatever
 // order they are applied. A *window* is the fixed number of chunks that may be sent without an
@@ -161,8 +161,8 @@ class GroupMember {
   std::shared_ptr<const GroupPlan> plan_;
   uint32_t group_ = 0;
   ReadyTail last_report_;
-  // The sequence number of the last report after which the controller has confirmed that nothing is
-  // in flight.
+  // The controller answers an idle worker's report once all rounds and trades that the group began
+  // are over. This is the sequence number of the last report that it has answered in this way.
   uint32_t drained_ = 0;
   std::map<WorkKey, Work> works_;
   Mean mean_;

@@ -33,12 +33,12 @@ enum class GroupWork : uint32_t {
 // Between the members and the controller of a group:
 //   member_ready  to the controller: a ReadyTail
 //   begin_round   to members: a round begins; a Participant for each member in it
-//   trade         to members: a trade begins; a TradeTail, then both groups' owners of blocks
+//   trade         to members: a trade begins; a TradeTail, then each group's list of block owners
 //   done          to the controller: the member has added all deltas
-//   close         to members: all members have sent `done`
+//   close         to members: the round or trade is over, because all members have sent `done`
 //   ended         to the controller: the member has seen `close`
 //   drained       to a member without work left: no round or trade that this group began is in
-//                 flight; `id` is the ReadyTail::sequence of that member's last member_ready
+//                 flight; the header's `id` repeats the `sequence` of that member's last ReadyTail
 //   regrouped     to members: the number of the new plan and the workers of all its groups
 //
 // Between members, each about one chunk of a segment (member.h):
@@ -48,7 +48,7 @@ enum class GroupWork : uint32_t {
 //   chunk_taken   to the owner, in a trade: the member has added the delta
 //
 // Between the controllers of two groups:
-//   propose, accept      offer or accept a trade; the sending group's size and owners of blocks
+//   propose, accept      offer or accept a trade; the sending group's size and list of block owners
 //   busy                 the proposal is declined
 //   done                 to the proposing group: all members of the other have added their deltas
 //   close                from the proposing group: the members of both groups have done so

@@ -64,8 +64,8 @@ struct GroupState {
   uint32_t ready = 0;   // members that have finished a step and wait for a round
   uint32_t idle = 0;    // members that have run out of training data in this epoch
   uint32_t enough = 0;  // how many members a round of averaging needs
-  // The group has split: the members that are ready or idle have recently averaged only with each
-  // other, and the remaining members only among themselves (meetings.h).
+  // The members that are ready or idle have recently averaged only with each other, and the rest
+  // only among themselves (meetings.h). Reaching `enough` then does not start a round.
   bool apart = false;
   bool asked = false;       // another group waits for the mean of this group's models
   bool time_is_up = false;  // a ready member has waited too long

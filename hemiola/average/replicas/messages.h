@@ -75,7 +75,7 @@ enum Lane : uint32_t {
   // The last two may run alongside kLaneOfMean if the replicas are kept in the arrays of the user's
   // own program (schemes/mean_in_place.h).
   kLaneOfStatistics,     // values that are not trained, such as batch normalisation's variances
-  kLaneOfOuterMomentum,  // the momentum of the optimiser that applies the mean change, as in DiLoCo
+  kLaneOfOuterMomentum,  // the momentum of the outer optimiser, as in DiLoCo
 };
 
 // Kind::chunk_part: in an all-reduce (schemes/reduction.h), a node's contribution to one chunk of

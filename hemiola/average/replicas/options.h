@@ -6,7 +6,7 @@
 //   pushsum         workers send shares of their values and of a weight (the *mass*) to neighbours
 //   consensus       a worker averages with all its neighbours in the communication graph
 //   backup workers  a worker averages with those of its neighbours that are ready in time
-//   groups          small groups average when enough members are ready; pairs of groups average too
+//   groups          a small group averages when enough members are ready, and with other groups
 //   outer           local SGD in which a second (outer) optimiser applies the workers' mean change
 //   diloco          like outer, but nobody waits for slow workers or for the exchange
 //   merge           local SGD in which frequently used parameters are synchronised more often
@@ -39,7 +39,7 @@ enum class AverageSabotage : uint8_t {
   fastest_only,    // backup workers: each averages only with its fastest neighbour
   restarted_mass,  // pushsum: the mass is reset to 1 after every step
   lost_shares,     // pushsum: some messages are thrown away
-  bare_quotient,   // pushsum: a worker's model is its values / mass, however small its mass
+  bare_quotient,   // pushsum: a worker's model is its values / mass, even if the mass is below 1
   answers_twice,   // gossip: an answer that arrives twice is added twice
   model_to_all,    // groups: a group's mean also overwrites members that were not ready
   drops_progress,  // diloco: a round's result overwrites the steps made since the round began
@@ -89,9 +89,9 @@ struct AverageOptions {
   double warm_start = 0.1;
   uint32_t warm_start_limit = 1000;
 
-  // groups: how often a group averages with another group (0: never), and how often the workers
-  // report their speeds so that they can be regrouped (0: the groups are fixed). Both are counted
-  // in rounds of averaging within a group.
+  // groups: how often a group *trades*, that is, averages with another group (0: never), and how
+  // often the workers report their speeds so that they can be regrouped (0: the groups are fixed).
+  // Both are counted in rounds of averaging within a group.
   uint32_t group_trade_every = 1;
   uint32_t group_regroup_every = 16;
   // groups: once a ready member has waited this long for a round, two ready members are enough to
@@ -109,15 +109,16 @@ struct AverageOptions {
   double correction_most = 4;
 
   // Whether workers that have no data left in the epoch still count when the mean of all workers is
-  // taken. If they do not, and only one of n workers still trains, its steps have n times the usual
-  // weight. That harms a neural network, but helps rarely updated parameters, such as the
+  // taken. If they do not, the steps of a worker that trains alone get the weight 1 instead of 1/n,
+  // for n workers. That harms a neural network, but helps rarely updated parameters, such as the
   // embeddings of rare words.
   bool idle_workers_count = false;
 
   // merge: how the nodes combine their changes (schemes/merging.h).
   MergePlan merge;
-  // merge: the usual number of rounds per pass over the data, and the resulting number of examples
-  // that a node trains on between two rounds.
+  // merge: the nominal number of rounds per pass over the data, and the resulting number of
+  // examples that a node trains on between two rounds. Under MergePlan::Rule::adagrad, the actual
+  // interval may start shorter and grow during training.
   uint32_t merge_rounds = 1;
   uint64_t merge_after = 1;
 

@@ -5,8 +5,8 @@
 // their optimiser state, whereas an exchange with other workers wants one flat vector without
 // either. A replica therefore has two representations. The worker trains in its *rows*, and the
 // averaging schemes read and change only its *values*. collect_changes() and update_rows() convert
-// between them. Where the two layouts are equal and nobody changes the values during a step, they
-// are the same memory and nothing is copied.
+// between them. Where the two layouts are equal and no exchange changes the values during a step,
+// they are the same memory and nothing is copied.
 //
 // The rows are either in memory that Hemiola owns, or they are *borrowed*, which means that they
 // are arrays of the user's training program. The program may use borrowed rows whenever it is not
@@ -86,15 +86,16 @@ class ReplicaLayout {
 struct BorrowedMemory {
   std::vector<std::span<float>> parameters;  // the rows of its replica
   // Values that are not trained, such as the running variance of batch normalisation. They are
-  // averaged only when the exact mean of all replicas is computed. The scheme's other exchanges
-  // leave them out, because compression or momentum could make them invalid.
+  // averaged only when the exact mean of all replicas is computed, as for evaluating or saving the
+  // model. The scheme's other exchanges leave them out, because compression or momentum could make
+  // them invalid.
   std::vector<std::span<float>> statistics;
 };
 
 class Replica {
  public:
   // The scheme push-sum (gossip over one-way links) does not use values() directly as the model.
-  // Its model is scale * values() + own * (the model of the last update_rows()).
+  // The worker's model is scale * values() + own * (the model of the last update_rows()).
   struct Blend {
     float scale = 1, own = 0;
   };
@@ -139,7 +140,7 @@ class Replica {
   const ReplicaLayout* layout_ = nullptr;  // null if the rows are borrowed
   Arena<float> rows_;
   BorrowedMemory borrowed_;
-  Arena<float> own_values_;  // empty: values are the rows themselves
+  Arena<float> own_values_;  // empty if values() share the memory of the rows
   Arena<float> base_;        // floating: what the worker got at the last update_rows()
   std::span<float> values_;
   bool has_started_ = false;
@@ -175,7 +176,7 @@ class ReplicaSet {
   // (schemes/link_copies.h). These shared values start as common_start(), which is the initial
   // model, or the mean at the last membership change.
   std::span<const float> common_start() const { return common_start_; }
-  // Does nothing if the scheme does not need them.
+  // Does nothing if the scheme does not need common_start().
   void set_common_start(std::span<const float> values);
 
   // The momentum of the outer optimiser, with which a scheme such as DiLoCo applies the workers'

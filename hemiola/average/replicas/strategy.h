@@ -2,8 +2,8 @@
 // state machine that runs one of them in a node's event loop (AverageStateMachine).
 //
 // Each worker trains its own copy of the model (its *replica*), whose parameters, as one flat
-// vector of floats, are its *values*. They are exchanged in pieces called *chunks*. The worker
-// itself trains in its *rows*, which are the same parameters arranged as matrices, possibly in
+// vector of floats, are its *values*. They are exchanged in pieces called *chunks*. Training reads
+// and updates the worker's *rows*, which are the same parameters arranged as matrices, possibly in
 // separate memory.
 //
 // A Strategy decides who averages with whom, when, and who waits for whom. Each node has one, which
@@ -137,8 +137,9 @@ class Strategy {
   explicit Strategy(ReplicaGroup& replica_group) : replica_group_(replica_group) {}
   virtual ~Strategy() = default;
 
-  // Whether stepped() will use the worker's values. If not, and if no exchange has changed them,
-  // the step's changes stay in the memory in which the worker trains, and nothing is copied.
+  // Whether stepped() will use the worker's values. If not, the step's changes stay in the worker's
+  // rows and nothing is copied, unless an exchange has changed the values or the options scale
+  // steps by their delay (delay.h).
   virtual bool needs_values(WorkerId) const { return true; }
   // The worker has finished a step and is blocked.
   virtual void stepped(WorkerId worker, Instant now, Outbox& out) = 0;
@@ -187,7 +188,7 @@ class Strategy {
 
   // The last call before the membership changes, while no worker runs. Adds to the values what
   // lossy compression has left out of earlier messages and has not sent since. It is not called for
-  // borrowed replicas, in which the program may be computing.
+  // borrowed replicas, because the user's program may be using their memory.
   virtual void prepare_handover() {}
 
   // Lists the state that a checkpoint must hold in addition to the values. Called while all workers

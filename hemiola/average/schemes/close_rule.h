@@ -5,18 +5,18 @@
 // In a round, each worker that has finished its step (is *ready*) averages its copy of the model
 // with its ready neighbours. Once the round is *closed*, no further worker joins it
 // (neighbour_rounds.h). Closing early avoids waiting for stragglers, but the copies converge only
-// if information keeps flowing between all workers. Rounds are therefore grouped into cycles. A
-// round closes as soon as there is an edge of a spanning tree that has not yet been used in the
-// cycle and whose two ends are ready. The cycle ends when every tree edge has been used. With n
-// workers a cycle lasts at most n - 1 rounds, and a worker misses at most 2 n - 4 consecutive
-// rounds.
+// if information keeps flowing between all workers. Rounds are therefore grouped into cycles, and a
+// cycle ends when every edge of a spanning tree has been *used*, that is, its two ends have
+// averaged with each other. A round closes as soon as a tree edge that is still unused in the cycle
+// has both ends ready. With n workers a cycle lasts at most n - 1 rounds, and a worker misses at
+// most 2 n - 4 consecutive rounds.
 //
 // This is a decentralised form of DTUR, the distributed threshold-based update rule (Xiong, Yan,
 // Singh, Li, arXiv 2102.06280, 2021). Each worker has its own TreeRule and knows only when its own
 // edges were last used. It sends the message `subtree_used` to its parent when all edges of its
 // subtree have been used in the cycle. The root then sends the message `cycle` down the tree to
-// begin the next cycle. Its first round is the one after the last use of a tree edge in the old
-// cycle. Until `cycle` reaches a worker, all its tree edges still count as used, so it cannot close
+// begin the next cycle, which starts with the round after the last use of a tree edge in the old
+// one. Until `cycle` reaches a worker, all its tree edges still count as used, so it cannot close
 // a round of the new cycle prematurely.
 #pragma once
 

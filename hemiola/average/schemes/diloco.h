@@ -10,9 +10,9 @@
 //
 // - Nobody waits for a slow worker. A round opens when the fastest worker has taken H steps. Each
 //   other worker contributes when its current step ends, however few steps it has taken, and its
-//   change is weighted by the number of examples that it was trained on. If that takes longer than
-//   five steps of the fastest, the round goes ahead without it, and its change is left for the next
-//   round.
+//   change is weighted by the number of examples that it was trained on. If its step does not end
+//   within about five steps of the fastest (at most 3/4 of the time between the last two rounds),
+//   the round goes ahead without it, and its change is left for the next round.
 // - Nobody waits for the link. The workers continue while the chunks of a round travel, and apply
 //   those that have arrived whenever a step ends (as in Streaming DiLoCo, 2025). A worker waits
 //   only if the next round is due before the last one is complete.
@@ -34,8 +34,8 @@
 // Invariants:
 // - After the same rounds, the shared model and the momentum have the same bits on all nodes.
 // - The momentum is applied once in a round, however many workers contribute.
-// - A worker loses progress only if one of its steps is so long that it has not applied the result
-//   of one round when the next round goes ahead without it. Its replica is then reset to the shared
+// - A worker loses progress only if a round goes ahead without it before it has applied the result
+//   of the previous round, because of a very long step. Its replica is then reset to the shared
 //   model.
 #pragma once
 
@@ -89,7 +89,7 @@ class Diloco final : public Strategy {
     uint64_t steps = 0;            // since its last contribution
     uint64_t examples = 0;         // that have gone into its current change
     bool has_contributed = false;  // to the open round
-    // By chunk: the message of its last contribution. It is kept until the worker applies the mean.
+    // By chunk: the part that the worker last contributed, kept until it applies the mean.
     std::vector<Bytes> parts;
     std::vector<uint32_t> next_part;  // by owner: the first chunk that has not been sent
     std::vector<uint32_t> unapplied;  // chunks whose mean has arrived

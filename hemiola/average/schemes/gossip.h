@@ -24,9 +24,9 @@
 //
 // With a codec (lossy compression), both ends of a link between nodes keep the same approximate
 // copy of the sender's values, and a message holds only the difference from that copy
-// (link_copies.h). A proposal updates that copy even if it is declined. Both workers average (mix)
-// the same two approximate copies, because a worker sends its partner a new version of a chunk only
-// after it has mixed the previous one.
+// (link_copies.h). A proposal updates that copy even if it is declined. A worker sends its partner
+// a new version of a chunk only after it has averaged (mixed) the previous one. Both workers
+// therefore mix the same two approximate copies.
 #pragma once
 
 #include <memory>
@@ -66,7 +66,7 @@ class Gossip final : public Strategy {
   // A node need not hear from each other node directly that its workers are idle. It is enough that
   // node 0 collects these announcements.
   bool needs_idle_from_each_node() const override { return false; }
-  // Whom the worker is waiting for, for log messages.
+  // Whom a blocked worker waits for, for log messages. Gossip never blocks a step.
   std::string waits_for(WorkerId) const override { return "nobody"; }
   // How many exchanges change a worker's values during one step if all workers are equally fast. In
   // H steps (`rule.every`) a worker proposes one exchange and, on average, accepts one.

@@ -73,7 +73,7 @@ class LinkCopies {
   // Decodes a message from the peer. Throws std::runtime_error if it is invalid.
   ReceivedChunk decode(uint32_t chunk, std::span<const std::byte> message) const;
   // Adds a decoded difference to theirs(), the peer's public copy. REQUIRES: the messages about a
-  // chunk are taken in order.
+  // chunk are passed to take() in the order in which they were sent.
   void take(const ReceivedChunk& received);
 
   size_t bytes_for_message(uint32_t chunk) const;  // an upper bound on what encode() appends

@@ -3,10 +3,10 @@
 //
 // Nodes that have just joined need a model, and the progress of nodes that leave should not be
 // lost. All nodes, including those that leave, therefore run one all-reduce. New nodes take the
-// mean. The other nodes take it too if the *scheme*, the method by which workers synchronise, makes
-// all replicas equal each time that it averages them, as local SGD does. They also take it under
-// the schemes `outer` and `diloco`, which apply the replicas' mean change with a second, *outer*
-// optimiser, as in DiLoCo. The momentum of that optimiser is averaged as well.
+// mean. What the other nodes do depends on the *scheme*, the method by which workers synchronise.
+// They take the mean too if averaging always makes all replicas equal, as in local SGD. They also
+// take it under the schemes `outer` and `diloco`, which apply the replicas' mean change with a
+// second, *outer* optimiser, as in DiLoCo. The momentum of that optimiser is averaged as well.
 //
 // Under the other schemes, such as gossip, the replicas keep their differences. If a node leaves,
 // each remaining replica is shifted by the mean of all replicas minus the mean of the remaining

@@ -42,8 +42,8 @@ class MeanInPlace {
   }
 
   // begin() and on_message() return true once the mean is in the rows of each replica in `parts`.
-  // `are_equal` says that the rows of all workers of the job are equal already. The messages to
-  // send are appended to `out`.
+  // `are_equal` says that the rows of all workers of the job are equal already, so that values and
+  // statistics are not averaged. The messages to send are appended to `out`.
   bool begin(std::vector<Part> parts, bool are_equal, Outbox& out);
   bool on_message(uint32_t lane, const Envelope& message, Outbox& out);
   // Call this when the set of nodes changes. A mean that has begun will not be completed.

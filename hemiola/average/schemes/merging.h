@@ -25,8 +25,8 @@
 // If all predictions are too high, each node lowers them through small changes to many rows, and
 // the sum of these changes would overshoot more in every round. A linear model prevents this by
 // supplying the mean of its inputs (MergePlan::mean_example). Each round then adjusts the
-// *intercept*, the bias term in the model's first table (matrix of parameters), so that the average
-// prediction over the data changes only as much as it did on an average node.
+// *intercept*, the bias term in the model's first table (matrix of parameters). As a result, the
+// average prediction changes by the weighted mean of the nodes' changes to it, not by their sum.
 #pragma once
 
 #include <map>
@@ -67,7 +67,7 @@ class Merging final : public Strategy {
   std::string waits_for(WorkerId worker) const override;
   // Called before the set of nodes changes. Training then continues from the average of the nodes'
   // models, so this transfers the node's unmerged changes to Replica::values(), the vector that is
-  // averaged.
+  // averaged. local() lists the node's workers, which all have the same replica.
   void prepare_handover() override {
     replica_group_.replica(replica_group_.local()[0]).collect_changes();
   }
@@ -122,7 +122,7 @@ class Merging final : public Strategy {
   // Sends a *part*, which is this node's changes to one chunk, to the chunk's node.
   void send_part(uint32_t chunk, Outbox& out);
   // For each row, the second derivative of a whole pass's loss (MergePlan::curvature), times the
-  // fraction of a pass since the row's last merge.
+  // fraction of a pass since the row's last merge. rule_ uses it to scale the sum of the changes.
   std::span<const float> curvature_of(const Slice& slice);
   // Combines the nodes' changes to one slice, and returns the result, which is valid until the next
   // call. Adds the slice's contribution to the correction of the intercept to `for_intercept`.

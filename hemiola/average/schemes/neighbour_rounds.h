@@ -104,8 +104,8 @@ class NeighbourRounds final : public Strategy {
   static constexpr size_t kRecent = 8;  // how many rounds recent() keeps
 
   // An upper bound on how many rounds another worker can be ahead: every worker takes part in at
-  // least one round of each cycle, and at most two cycles have open rounds. It serves only to
-  // reject invalid messages, so it need not be tight.
+  // least one round of each cycle, and the workers' current rounds span at most two cycles. It
+  // serves only to reject invalid messages, so it need not be tight.
   uint32_t furthest() const { return 4 * replica_group_.size() + 64; }
 
   // The messages received from a neighbour for one round.
@@ -118,8 +118,8 @@ class NeighbourRounds final : public Strategy {
     std::map<uint32_t, PeerRound> rounds;  // for the current and later rounds
     bool sent = false;                     // the worker has begun to send it `mix` in this round
   };
-  // A worker of this node. All rounds before `closed` are closed. Invariant: closed <= round,
-  // except until advance() runs and while the worker finishes a round in which it takes part.
+  // A worker of this node. All rounds before `closed` are closed. After advance(), closed <= round
+  // holds, unless the worker is still finishing a closed round in which it takes part.
   struct Member {
     WorkerId id;
     std::vector<Neighbour> neighbours;
@@ -155,8 +155,8 @@ class NeighbourRounds final : public Strategy {
   // Closes the current round if the scheme allows that now.
   void ask_rule(Member& m, Outbox& out);
   // Records that the rounds before `closed` are closed, and passes that on to the neighbours other
-  // than `heard_from`, unless the last of these rounds is the worker's current one and the worker
-  // is neither ready nor idle.
+  // than `heard_from`. A worker that is neither ready nor idle does not pass it on if the last of
+  // these rounds is its current one.
   void raise_closed(Member& m, uint32_t closed, WorkerId heard_from, Outbox& out);
   void skip_round(Member& m, Outbox& out);
   // Sends and mixes the chunks that it can. Returns true once all are mixed.

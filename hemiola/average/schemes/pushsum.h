@@ -30,7 +30,7 @@
 //
 // No deadlock. Let s be the earliest step such that somebody waits for a message of step s. Workers
 // that still compute wait for nothing earlier, so they will push s. Let R be the idle workers that
-// have not pushed s. If the message must come from R, an edge leaves R in the graph of step s. As
+// have not pushed s. If the message's sender is in R, an edge leaves R in the graph of step s. As
 // many edges enter R as leave it, so a worker in R receives a message of step s from outside. It
 // then pushes s too, since it waits for nothing earlier. R thus shrinks until the message is sent.
 //
@@ -59,8 +59,8 @@
 namespace hemiola {
 
 // Runs the scheme for the workers of one node, whose copies of the model are in `replica_group`.
-// The node calls the methods of Strategy when something happens, and they add their messages to
-// `out`.
+// The node calls the methods of Strategy on events such as the end of a step or the arrival of a
+// message. They append the messages to send to `out`.
 class PushSum final : public Strategy {
  public:
   explicit PushSum(ReplicaGroup& replica_group);
@@ -79,7 +79,7 @@ class PushSum final : public Strategy {
     return !member(worker).has_open_push();
   }
   std::span<const double> masses(WorkerId worker) const override { return member(worker).masses; }
-  // Whom the worker waits for, as words for a message to the user.
+  // Whom the worker waits for, as text for the user: "worker 3" or "nobody".
   std::string waits_for(WorkerId worker) const override;
   // How many times other workers change a worker's values during one of its steps, on average.
   double expected_delay() const override { return expected_delay_; }

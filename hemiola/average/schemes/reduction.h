@@ -43,7 +43,7 @@ class Reduction {
   static constexpr size_t kShort = 24 << 10;
   static constexpr size_t kShortEncoded = 2 << 10;
 
-  // `place` holds this node's number and the number of nodes. `floats` is the length of the vector.
+  // `place` holds this node's rank and the number of nodes. `floats` is the length of the vector.
   // `codec` must outlive this object, or be nullptr for plain floats. `seed` is for the codec's
   // random choices. `chunk_floats` is the number of floats in a message.
   Reduction(const Place& place, uint32_t lane, size_t floats, const Codec* codec = nullptr,
@@ -73,9 +73,10 @@ class Reduction {
   void state(StateFields& fields);
 
   // Called when no further round follows. Adds the residuals of a biased codec, which are the
-  // errors that it has not sent yet, to `sum`, which is laid out like the values. The residual of a
-  // mean is multiplied by weight(); that of a part is added as it is. The messages of an incomplete
-  // round count as not sent. Returns false if there is no biased codec.
+  // errors that it has not sent yet, to `sum`, which is laid out like the values. In this node's
+  // own block it has encoded means, so those residuals are first multiplied by weight(). The others
+  // are added unchanged. The messages of an incomplete round count as not sent. Returns false if
+  // there is no biased codec.
   bool drain_residual(std::span<float> sum);
 
   uint32_t round() const { return round_; }  // the current one, or the next
@@ -87,7 +88,7 @@ class Reduction {
     uint32_t owner = 0;
     size_t from = 0, count = 0;             // its offset in the vector, and its length
     std::optional<ErrorFeedback> feedback;  // with a biased codec
-    CodecMemory memory;                     // what an unbiased codec keeps between rounds
+    CodecMemory memory;                     // an unbiased codec's state between rounds
   };
   // The parts received so far of a chunk that this node adds up.
   struct Gathered {

@@ -1,9 +1,9 @@
 // Implements the membership store (membership_store.h), the service that holds a job's
 // *membership*, in etcd or in a shared folder. The membership is the list of the job's current
 // nodes, its *members*. This store serves jobs that a system such as Slurm or Kubernetes has
-// started, where no process of Hemiola outlives the nodes. Both etcd and the folder serve as a
-// key-value store with compare-and-swap and leases (shared_key.h), and all other code is the same
-// for both.
+// started, which have no Hemiola launcher process that could hold the membership. Both etcd and the
+// folder serve as a key-value store with compare-and-swap and leases (shared_key.h), and all other
+// code is the same for both.
 //
 // One key holds the membership as serialised by encode_membership(). A node *proposes* a new
 // membership by a compare-and-swap on the key's revision (version number). The key has a *lease*,
@@ -43,8 +43,8 @@ struct ExternalStorePlace {
   uint64_t instance = 0;    // distinguishes the successive processes of one node
 };
 
-// A membership expires this long after its last process has failed. This is shorter than the
-// default timeout for a node to join (cluster.join_timeout_s).
+// A membership expires this long after its last member has failed. This is shorter than the default
+// timeout for a node to join (cluster.join_timeout_s).
 inline constexpr int kMembershipLeaseSeconds = 40;
 
 // Throws Error if the settings for etcd contradict each other or one of its TLS files cannot be

@@ -3,7 +3,7 @@
 // store the list of their current nodes in one.
 //
 // Locks are unreliable on network file systems, but link() is atomic on them: it fails if the name
-// exists, and the server decides that. So each write of the key is a file whose name is its
+// exists, and the file server decides that. So each write of the key is a file whose name is its
 // revision (the number of the write), and the file with the highest revision holds the current
 // value. To replace revision 7, a process writes a temporary file and links it to the name 8, which
 // only one process can do. The files are never removed, because a slow process could otherwise
@@ -11,14 +11,14 @@
 // process reads, but a write that is based on an outdated read fails.
 //
 // A file begins with the duration of its lease, after which the value expires. The lease runs from
-// the file's modification time. Readers compare that time with the one that the file system gives
-// to a file of their own, so on NFS the machines' clocks need not agree. A reader that finds the
-// lease expired writes an empty value as the next revision, which makes the expiry the same event
-// for all processes.
+// the file's modification time. Readers compare that time with the modification time of a file that
+// they create, so on NFS the machines' clocks need not agree. A reader that finds the lease expired
+// writes an empty value as the next revision, which makes the expiry the same event for all
+// processes.
 //
 // If files are deleted, a reader likewise writes an empty value after the highest revision that it
-// has seen, so it never returns to an older value. In a folder, however, the writer chooses the
-// revision, whereas in etcd the server does. An attacker with write access could remove the files
+// has seen, so it never returns to an older value. Unlike in etcd, however, a revision number can
+// be used again once its file is gone. An attacker with write access could thus remove the files
 // during one execution of a job, and put them back during the next, which would then read an old
 // value. The key's own folder is therefore created with permissions only for the user who owns it.
 #pragma once

@@ -30,7 +30,7 @@ class CallPoster {
   WorkerId worker() const { return port_.worker(); }
 
   // These return a call to fill and post(). They may wait for an earlier one. A PushCall carries
-  // updates, a FlushCall reports the rows that the worker has changed directly through pointers,
+  // updates, a FlushCall reports the rows that the worker has changed in place in memory,
   // and an IntendCall announces rows that will be used soon. The PushCall has at least `parts`
   // empty parts, each for the updates of one table. The time that next_push() waits is added to the
   // statistics of `table`.
@@ -55,7 +55,7 @@ class CallPoster {
   // time that this takes to the statistics of `table`.
   template <class C>
   C& next(std::deque<std::unique_ptr<C>>& calls, size_t most, TableId table);
-  // Adds the numbers of rows and bytes that a completed flush has sent to the statistics.
+  // Records in the statistics how many rows and bytes a completed flush has sent.
   void count_sent(FlushCall& call);
 
   TableSet& tables_;

@@ -13,13 +13,13 @@ namespace hemiola::table {
 class RotatedAccess final : public TableAccess {
  public:
   // `table` is the node's state of the table, and `calls` posts requests to the event loop.
-  // `stats` counts the accesses to partitions that were here, and to those that had to be fetched.
+  // `stats` counts the accesses to partitions that were local, and to those that had to be fetched.
   RotatedAccess(NodeTable& table, CallPoster& calls, TableStats& stats);
 
-  // Waits until the partitions are on this node, and copies them into the array that `out`
-  // describes. It returns nullptr, which means that no request is left for the caller to wait for.
-  // `time`, here and below, has the number of steps that the worker has completed. `kind` is
-  // ignored.
+  // A *pull* reads rows. This waits until the partitions are on this node, and copies them into the
+  // array that `out` describes. It returns nullptr, which means that no request is left for the
+  // caller to wait for. `time`, here and below, has the number of steps that the worker has
+  // completed. `kind` is ignored.
   FetchCall* begin_pull(ReadTime time, ReadKind kind, std::span<const Key> keys,
                         RowTargets out) override;
   FetchCall* continue_pull() override { return nullptr; }
@@ -40,7 +40,7 @@ class RotatedAccess final : public TableAccess {
   // The worker will use `keys` soon. Returns those that the event loop should prefetch, which are
   // all of them, without repetitions.
   std::vector<Key> keys_to_announce(std::span<const Key> keys) override;
-  // The worker no longer uses the pointers that rows() has returned.
+  // The worker no longer uses the pointers that rows() has returned. The argument is unused.
   void give_up_rows(RowUses&) override { holds_rows_ = false; }
   bool holds_rows() const override { return holds_rows_; }
 

@@ -4,8 +4,8 @@
 //
 // The worker looks for each row in the partitions (groups of rows) that its node owns, and then in
 // the node's cache. It asks the node's event loop to fetch only the remaining rows. The worker also
-// applies its pushes (updates) to the node's own rows itself, so the workers of a node do all this
-// in parallel.
+// applies its pushes (updates) to the node's own rows (those that it owns) itself, so the workers
+// of a node do all this in parallel.
 //
 // A ReadTime says how fresh the rows must be. A table is *local* (`is_local`) if all its rows are
 // permanently on this node. table_access.h describes the public methods in detail.
@@ -29,9 +29,10 @@ class RowAccess final : public TableAccess {
   FetchCall* begin_pull(ReadTime time, ReadKind kind, std::span<const Key> keys,
                         RowTargets out) override;
   FetchCall* continue_pull() override;
-  // A push waits only in prepare_push(), which obtains any rows that it needs on this node. push()
-  // then takes the same keys, with the learning rate in `step`. If reports_pushes() is true, it
-  // leaves in `report` what the event loop has to do.
+  // A push waits only in prepare_push(), which fetches the rows into the cache if all updates must
+  // go through it (NodeTable::uses_own_rows_in_place() is false). push() then takes the same keys,
+  // with the learning rate in `step`. If reports_pushes() is true, it leaves in `report` what the
+  // event loop has to do.
   void prepare_push(ReadTime time, std::span<const Key> keys) override;
   void push(std::span<const Key> keys, std::span<const float> updates, OptimizerStep step,
             TablePush* report) override;
@@ -53,12 +54,12 @@ class RowAccess final : public TableAccess {
   }
 
  private:
-  // Whether workers use the rows of this partition directly in the owner's storage, and not through
+  // Whether workers use the rows of this partition directly in this node's storage, and not through
   // the cache.
   bool is_in_place(uint32_t partition) const { return in_place_[partition] != 0; }
   // Whether the event loop must be told when this worker changes a row that this node owns, so that
-  // it can update the row's backup on another node, and the cached copies whose nodes have
-  // subscribed to its changes.
+  // the change reaches the row's backup on another node and the nodes that have subscribed to the
+  // row.
   bool reports_changes() const {
     return tables_.place().nodes > 1 && (tables_.has_backups || table_.policy.has_subscriptions());
   }

@@ -46,7 +46,8 @@ class CacheEvictor {
   // A worker has given up its pointers to copies, so some of them may now be evicted.
   void note_unpinned() { size_of_next_search_ = 0; }
 
-  // The owner wants these leases back: sends their changes, and keeps only copies that are in use.
+  // The owner wants these leases back. Sends their changes and makes them ordinary subscriptions.
+  // Drops those that can be dropped now, unless the node keeps using them (WantedRows::must_share).
   void end_leases(NodeId owner, std::span<const Key> keys);
 
   // Sends the changes of the copies that were dropped, and ends their subscriptions.

@@ -4,8 +4,8 @@
 // combinations use the same protocol, and differ only in the answers below.
 //
 // There are three kinds of cached copy. The owner does not track a *temporary* copy, whereas it
-// keeps a *subscription* fresh. A *lease* is a subscription that only one node has. That node may
-// delay sending its changes to the owner, so the row has in effect moved.
+// keeps a *subscription* up to date. A *lease* is a subscription that only one node has. That node
+// may delay sending its changes to the owner, so the row has in effect moved.
 //
 // An *intent* is a worker's announcement that it will use certain rows soon. A *clock* is one
 // training step.
@@ -13,11 +13,11 @@
 // These placements occur below:
 //
 //   static      rows stay with their owners, and are cached where they are used
-//   replicate   every node keeps copies of all rows, or of the `hot` most used ones
+//   replicate   every node keeps copies of all rows, or of its Placement::hot most used ones
 //   intent      a row is leased to the only node that wants it; several such nodes get copies
 //
-// The other placements lease a row to the node that announced it last, and one of them also
-// replicates the most used rows.
+// The other placements, "relocate", "rotate" and "nups", lease a row to the node that announced it
+// last. "nups" also replicates the most used rows.
 #pragma once
 
 #include "hemiola/table/messages.h"
@@ -68,8 +68,8 @@ class CachePolicy {
 
   // For how many clocks a temporary copy is kept; 0: until it is evicted. Under lossy compression
   // copies are kept, because a node that drops one must first send the owner the rounding errors
-  // that it has accumulated. Without a staleness bound, a node fetches a row again only when the
-  // lifetime of its copy has ended.
+  // that it has accumulated. Without a staleness bound the lifetime is one clock, because nothing
+  // else would make the node fetch the row again.
   int32_t lifetime_of_temporary() const {
     if (placement_.adapts() || !rule_.bounded()) return 1;
     return fits_ || lossy_ ? 0 : rule_.bound + 1;

@@ -7,9 +7,10 @@
 // Intents decides when to act.
 //
 // Time is measured by the worker's clock, the number of steps that it has completed. An intent is
-// *active*, which means that its rows are fetched and kept, from shortly before its first clock
-// until its last. This head start, the *lead*, is a number of steps that the worker will not exceed
-// during two network round trips, with 99.99 % confidence (Renz-Wieland et al., CIKM 2023).
+// *active*, which means that its rows are fetched and kept, from shortly before the worker first
+// uses them until it no longer does. This head start, the *lead*, is a number of steps that the
+// worker will not exceed during two network round trips, with 99.99 % confidence (Renz-Wieland et
+// al., CIKM 2023).
 #pragma once
 
 #include <map>

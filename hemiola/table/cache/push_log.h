@@ -32,8 +32,8 @@ class PushLog {
     PushHead head;  // the header of its message, which includes its number
     Bytes records;
     std::vector<RecordRef> previous;  // for each record: the one before it for the same row
-    // The number of owners that have not yet confirmed it as received, and as safe. A push is first
-    // sent to one owner, but after a failure its rows may have several.
+    // How many owners have yet to report it received, and how many have yet to report it safe. A
+    // push is first sent to one owner, but after a failure its rows may have several.
     uint32_t not_received_by = 0;
     uint32_t not_safe_at = 0;
   };

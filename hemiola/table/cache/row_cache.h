@@ -7,10 +7,10 @@
 // difference between value and base is what has not been sent to the owner yet. A worker *pins* the
 // copies to which it holds pointers, and these are not evicted.
 //
-// Thread safety: only the event loop changes the index and the entries, under the exclusive lock if
-// the change concerns what workers read: the index, an entry's `state` and `complete`, and
-// `rounds_`. Workers take the shared lock once for a list of keys. Values are protected by latches,
-// which are short-lived locks on rows.
+// Thread safety: only the node's event loop, which handles its messages, changes the index and the
+// entries, under the exclusive lock if the change concerns what workers read: the index, an entry's
+// `state` and `complete`, and `rounds_`. Workers take the shared lock once for a list of keys.
+// Values are protected by latches, which are short-lived locks on rows.
 //
 // An entry is *temporary* (the owner keeps no record of the copy), *subscribed* (the owner
 // refreshes it, in batches called *rounds*), or *leased* (this node is the only subscriber, and may
@@ -44,7 +44,7 @@ struct alignas(16) CacheEntry {
   // When CacheEvictor next checks whether to drop the copy. Time is measured by adding up the steps
   // of the workers that use this cache.
   int64_t next_review = 0;
-  Clock complete;   // the copy contains all updates of earlier clocks
+  Clock complete;   // the copy contains all updates of clocks below this one
   Clock requested;  // the highest `complete` that an unanswered request has asked for
   NodeId owner;
   uint32_t pulls_in_flight = 0;  // unanswered requests to the owner for this row
@@ -53,7 +53,7 @@ struct alignas(16) CacheEntry {
   State state = State::free;
   bool has_value = false;        // a value has arrived from the owner, even if it is now invalid
   bool dirty = false;            // it may have unsent changes, and is listed for sending
-  bool announced = false;        // it was prefetched, and will probably be prefetched again
+  bool announced = false;        // it was requested ahead of use, and probably will be again
   bool subscribing = false;      // a subscription or a lease has been requested
   uint8_t unused_refreshes = 0;  // how many refreshes in a row no worker has used
   float residual = 0;  // the largest rounding error that lossy compression has left unsent

@@ -89,9 +89,9 @@ class RowFetcher {
   std::vector<Draft> drafts_;    // by owner
   std::vector<NodeId> drafted_;  // the owners that have a draft
   uint32_t last_request_ = 0;    // the number of the latest pull
-  // Under the setting sync.placement = static, where nodes merely cache the rows that they use, a
-  // pull is answered as a whole and without the rows' keys. This holds the cache slots of each such
-  // pull, by its number.
+  // Under the setting sync.placement = static, where rows are cached but never leased, one answer
+  // has all the rows of a pull, in order and without their keys. This holds the cache slots of each
+  // such pull, by its number.
   std::unordered_map<uint32_t, std::vector<uint32_t>> pulls_;
   size_t rows_in_flight_ = 0;
   std::vector<std::vector<Waiting>> waiting_;  // by owner

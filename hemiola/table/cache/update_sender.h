@@ -9,10 +9,10 @@
 //   *lease*, the right to change it without telling the owner, the changes wait until the lease
 //   ends or write_back() is called.
 // - A worker passes them explicitly with Client::push(). They are applied to the cached copy, if
-//   there is one, and normally sent at once. An update of a cached copy counts as a change in place
-//   in two cases. One is that the copy is leased. The other is that the table applies updates by
-//   plain addition (RowFormat::adds()) and also does one of the following: it uses lossy
-//   compression, moves rows between nodes, or replicates rows.
+//   there is one, and normally sent at once. In two cases an update of a cached copy is instead
+//   sent later, like a change in place. One is that the copy is leased. The other is that the table
+//   applies updates by plain addition (RowFormat::adds()) and also does one of the following: it
+//   uses lossy compression, moves rows between nodes, or replicates rows.
 //
 // Every push is numbered and kept in a log. A row that arrives from its owner may lack this node's
 // latest pushes, so each copy lists the logged updates of its row, and the missing ones are applied
@@ -103,7 +103,7 @@ class UpdateSender {
   OptimizerStep step_;           // the learning rate that is sent with gradients
   std::vector<Draft> drafts_;    // by owner
   std::vector<NodeId> drafted_;  // the owners that have a draft
-  size_t expected_records_ = 0;  // in each draft
+  size_t expected_records_ = 0;  // per draft; an estimate for reserving memory
   Totals totals_;
 
   // Slots of dirty copies. These lists may have repetitions, and slots that are clean again.

@@ -19,8 +19,8 @@ namespace hemiola::table {
 class WantedRows {
  public:
   // `policy` says how the table is cached. At most half of the `cache_capacity` rows may be hot.
-  // `placement.hot` is the number of hot rows, or a special value for all rows or for those that
-  // are used far more often than the others.
+  // `placement.hot` is the number of hot rows, or Placement::kByThreshold to choose those that are
+  // used far more often than the others. With Placement::kAll, all rows are copied and none is hot.
   WantedRows(const CachePolicy& policy, const Placement& placement, size_t cache_capacity)
       : shares_(policy.shares_wanted_rows()) {
     if (policy.has_hot_rows()) hot_rows.emplace(placement.hot, cache_capacity / 2);
@@ -43,7 +43,7 @@ class WantedRows {
 
   bool is_hot(Key key) const { return hot_rows && hot_rows->is_hot(key); }
   bool is_wanted(Key key) const { return intents_.find(key) != KeyIndex::kAbsent || is_hot(key); }
-  // Whether this node keeps using the row even if another one wants it, so the other node gets no
+  // Whether this node keeps using the row even if another node wants it. If so, that node gets no
   // lease.
   bool must_share(Key key) const { return shares_ ? is_wanted(key) : is_hot(key); }
 

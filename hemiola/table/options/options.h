@@ -38,10 +38,10 @@ enum class Sabotage : uint8_t {
   recall_skipped,    // the owner serves a leased row, and leases it again, without recalling it
   write_back_lost,   // a holder gives up a row without sending its changes
   write_back_twice,  // a holder sends the changes of a recalled row twice
-  never_released,    // copies that the owner refreshes unasked stay cached when not needed
+  never_released,    // a node never evicts a copy to whose updates it has subscribed
   // Recovery (a push is safe when the backups contain it):
   backup_skipped,        // pushes are reported safe without being sent to the backup
-  resent_push_repeated,  // a partition applies resent pushes that it already contains
+  resent_push_repeated,  // an owner applies resent pushes that it already has
   resend_skipped,        // pushes that were not safe are not sent again
   stale_copy_wins,       // a partition's new owner gets the older of two surviving versions
   handover_incomplete,   // a partition changes its owner without its last changes
@@ -51,7 +51,7 @@ enum class Sabotage : uint8_t {
 // Keeps a sparse table, in which every 64-bit number is a key, from storing a row for every key
 // that it has ever seen. The rows of such a table end with one more float, the *growth column*,
 // which holds either the number of pushes that a row still needs to be created, or the number of a
-// training step. The row has had no update since that step (store/row_format.h).
+// training step since which the row has had no update (store/row_format.h).
 struct GrowthLimits {
   // The largest admit_after. Push counts up to it stay exact when rows are compressed to bf16.
   static constexpr uint32_t kMostPushesToAdmit = 255;
@@ -76,15 +76,14 @@ struct TableOptions {
   bool exact = true;
 
   // How updates and fetched rows are compressed. Bulk synchronous training that must be
-  // reproducible bit by bit (`bsp strict`) allows only uncompressed floats.
+  // reproducible bit by bit (StalenessRule::strict) allows only uncompressed floats.
   RowCoding coding;
 
   // The least time between two backups of changed rows, so that repeated changes of a row travel
-  // together. Without a staleness bound (async) it is also the least time between two refreshes of
-  // cached copies, unless the placement is "static". Under that placement rows never move, and a
-  // node caches only those that it uses. Keep this time short: nodes that change a frequently used
-  // row without seeing each other's changes all correct the same error of the model, and together
-  // move the row too far.
+  // together. Without a staleness bound it is also the least time between two refreshes of cached
+  // copies, unless the placement is "static" (rows never move, and a node caches only those that it
+  // uses). Keep this time short: nodes that change a frequently used row without seeing each
+  // other's changes all correct the same error of the model, and together move the row too far.
   Duration pace = milliseconds(10);
   // After a change of the membership (the set of nodes), workers wait until a table of up to this
   // many bytes is spread evenly over the nodes and backed up. The partitions of a larger table are

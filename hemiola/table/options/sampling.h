@@ -6,8 +6,8 @@
 //
 //   rule          how it draws                                 what it preserves
 //   independent   every draw is independent                    conforming: everything
-//   pool(U, G)    G draws are fetched ahead, and each is       bounded: the marginals; a draw
-//                 used U times, in U random orders             is used at most U times
+//   pool(U, G)    G draws are fetched ahead and used U         bounded: the marginals; a draw
+//                 times, reshuffled for each pass              is used at most U times
 //   postponed     announced draws whose rows have not          long-term: all draws are used,
 //                 arrived are used last                        but in another order
 //   local         only from the rows on this node              none: exact among local rows

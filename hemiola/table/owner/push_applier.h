@@ -6,7 +6,7 @@
 // A sender's pushes arrive in the order of their numbers, so one number for each sender says which
 // of them the rows contain. After the set of nodes has changed, senders resend what was not safe,
 // and each partition (group of rows) skips the pushes that it contains already. For that, it keeps
-// such a number for each sender too, in its `state.watermarks`.
+// such a number for each sender too, in CopyState::watermarks (store/partition.h).
 //
 // A strict (bitwise reproducible) table holds pushes back until all workers have finished the step
 // (also called the *clock*) that made them, and then applies them in the order of their workers, so
@@ -46,7 +46,7 @@ class PushApplier {
   const std::vector<uint64_t>& applied() const { return applied_; }
   // Reports that the pushes of each node n up to the number safe[n] have become safe.
   void set_safe(const std::vector<uint64_t>& safe);
-  // Sends the acknowledgements that are urgent, or that can join another message to the same node.
+  // Sends the acknowledgements that are urgent, or that can be piggybacked on another message.
   void poll();
 
  private:
@@ -57,7 +57,7 @@ class PushApplier {
   };
   struct Sender {
     PushStatus status;            // which of its pushes have arrived, and which are safe
-    size_t unreported_bytes = 0;  // of its pushes since it was last told that all are safe
+    size_t unreported_bytes = 0;  // received since it was last told that all its pushes are safe
     // `status` has changed, and has not been sent yet.
     bool has_news = false;
     bool is_urgent = false;  // the sender may be waiting for that acknowledgement

@@ -2,14 +2,13 @@
 // holds their authoritative values. It answers pulls (read requests), keeps other nodes' cached
 // copies of the rows fresh, and grants and recalls leases.
 //
-// A pull waits until the rows contain all updates of the clocks (training steps) that it needs.
-// A *subscriber* is a node that has asked for its copies to be kept fresh. It gets the rows that
+// A pull waits until the rows contain all updates of the clocks (training steps) that it needs. A
+// *subscriber* is a node that has asked for its copies to be kept fresh. It gets the rows that
 // others have changed in batches called *rounds*. A round ends by announcing a clock, which means
 // that the subscriber's copies now contain all updates of earlier clocks. If staleness is bounded,
-// as in SSP, a round is sent whenever that clock advances. Apart from these rounds and those at
-// barriers, each round needs a *credit*, a permission that the subscriber sends when one of its
-// steps ends. So a slow node is not flooded, and a row that changes often is sent once in each
-// round.
+// as in SSP, a round is sent whenever that clock advances. One is also sent at each barrier. Any
+// other round needs a *credit*, a permission that the subscriber sends when one of its steps ends.
+// So a slow node is not flooded, and a row that changes often is sent once in each round.
 //
 // A *lease* lets one other node update its own copy of a row and delay sending the changes, even
 // beyond the staleness bound. Nobody can notice that, because the owner recalls the lease before
@@ -48,14 +47,14 @@ class RowServer {
   void on_credit(NodeId from);
 
   // A row has changed, by a push of `author` or by this node's workers. If other nodes subscribe to
-  // it, which the flag kInDirectory shows, this notes that their copies need a refresh.
+  // it, this notes in `directory_` that their copies need a refresh.
   void note_change(const OwnedRow& row, NodeId author) {
     if (!row.has(OwnedRow::kInDirectory)) return;
     directory_.mark_stale(directory_.find(table_.store->key_of(row)), author);
     rounds_may_be_due_ = true;
   }
   // This node's workers need these rows, which it owns, so any leases on them must end. `call`,
-  // which may be null, is the request of a worker that waits for them. Its `missing` counts the
+  // which may be null, is the request of a worker that waits for them. `call->missing` counts the
   // leases that have not been given up yet.
   void reclaim(std::span<const Key> keys, FetchCall* call);
   // This node's workers no longer need these rows, so each row that has exactly one subscriber may

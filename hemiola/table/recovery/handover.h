@@ -23,8 +23,8 @@ class Handover {
   // Serialises this node's inventory for `table`, to be sent to all nodes.
   static void write_inventory(const NodeTable& table, Writer& writer);
 
-  // `context` gives this node's rank, the current time and the means to send messages, and `table`
-  // is this node's part of one table.
+  // `context` gives this node's position in the membership, the current time and the means to send
+  // messages, and `table` is this node's part of one table.
   Handover(Context& context, NodeTable& table) : context_(context), table_(table) {}
 
   // Computes the plan from the inventories of all nodes, and sets NodeTable::owners. Returns false
@@ -36,9 +36,9 @@ class Handover {
   // them. It returns false when it has to wait, or to let the node handle other events. `lost_rows`
   // supplies the partitions of which no node has a copy.
   bool proceed(LostRows& lost_rows);
-  // Handles a `handover` message, in which another node sends the rows of a partition. Messages
-  // travel in batches, and each is called a *section* of its batch (frames.h). Returns false if the
-  // message is malformed.
+  // Handles a `handover` message, in which another node sends the rows of a partition. `section`
+  // is that message, one of a batch that was sent together (frames.h). Returns false if the message
+  // is malformed.
   bool take(const ReceivedSection& section);
 
   // For each partition that this node owns: which other nodes will have an up-to-date or an

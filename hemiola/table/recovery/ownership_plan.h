@@ -6,9 +6,9 @@
 //
 // The newest copy of a partition is its *source*. A partition goes to its *home*, the node that
 // owns it when the load is balanced (layout.h), if that is quick: because the table is small, or
-// the home has a copy that lacks only the last changes. Otherwise it goes to a remaining node that
-// has the source or such a copy, if there is one, so that workers need not wait. It is then copied
-// to its home while they train.
+// the home has a copy that needs only the rows that the source lists as changed. Otherwise it goes
+// to a node that stays in the job and has the source or such a copy, if there is one, so that
+// workers need not wait. It is then copied to its home while they train.
 #pragma once
 
 #include <optional>
@@ -28,9 +28,9 @@ struct PartitionPlan {
 
   NodeId owner;
   std::optional<Copy> source;  // none: the partition is lost
-  // Other copies that are so recent that the source's latest changes bring them up to date.
+  // Other copies that are so recent that the source's changed rows bring them up to date.
   std::vector<Copy> current;
-  // The nodes with any remaining copies, which cannot be brought up to date in that way.
+  // The nodes whose copies are too old for that.
   std::vector<NodeId> stale;
   // None of the copies is that of the previous owner.
   bool lost_its_owner = false;

@@ -2,10 +2,10 @@
 // a group of rows of a table (a matrix of parameters). Its *owner* is the node that applies the
 // updates to it, and a row's *slot* is its position in the partition's memory.
 //
-// If the job keeps backups against failures, a partition has a follower on the node with the next
-// rank after its owner's, wrapping around. It also has one at its *home*, the node that should own
-// it for the load to be balanced, if that is not yet its owner (recovery/layout.h). Followers are
-// updated in two ways, and workers wait for neither:
+// If the job keeps backups against failures, a partition has a follower on the node after its owner
+// in the job's list of nodes, wrapping around. It also has one at its *home*, the node that should
+// own it for the load to be balanced, if that is not yet its owner (recovery/layout.h). Followers
+// are updated in two ways, and workers wait for neither:
 //
 // - A *sweep* sends a snapshot of the changed rows of every changed partition to its followers.
 //   Sweeps are at least the time TableOptions::pace apart, so a row that changes often is sent only
@@ -14,8 +14,8 @@
 //   that has arrived, the copies on nodes that should no longer have one are dropped.
 //
 // A *push* is a numbered batch of updates that a node sends to the owner. The sender keeps it in a
-// log until the owner reports it *safe*, that is, contained in all copies. Invariant: every copy of
-// a partition, together with these logs, contains all updates that were reported safe. So a push is
+// log until the owner reports it *safe*, that is, contained in all copies. Invariant: a copy of a
+// partition lacks only pushes that are not safe yet, which their senders can resend. So a push is
 // safe only when all followers have acknowledged a sweep that began after the push was applied, and
 // not while a partition still has a *stale* copy: an outdated one on a node that is no follower.
 #pragma once
@@ -65,8 +65,8 @@ class Replicator {
   // REQUIRES: the caller holds the lock of table_.store, which has this node's rows.
   void note_rewrite(uint32_t partition);
 
-  // Returns the number of a sweep that will cover all changes so far. With `hurry` it does not wait
-  // for TableOptions::pace to pass.
+  // Returns the number of a sweep that will cover all changes so far. With `hurry` that sweep does
+  // not wait for TableOptions::pace to pass.
   uint64_t request_sweep(bool hurry);
   struct Sweep {
     uint64_t number = 0;
@@ -84,8 +84,8 @@ class Replicator {
   // Sends the sweeps and repairs that are due.
   void poll();
   // Call this when the set of nodes has changed, which ends a *generation*. For the recovery that
-  // follows, it records with each partition, in its CopyState, which pushes the partition contains,
-  // and what its followers may lack. REQUIRES: set_copies() was called.
+  // follows, it records in each partition (CopyState in store/partition.h) which pushes it
+  // contains, and what its followers may lack. REQUIRES: set_copies() was called.
   void end_generation();
 
  private:

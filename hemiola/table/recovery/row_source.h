@@ -11,8 +11,8 @@
 namespace hemiola {
 
 // A table is a matrix of parameters, and a key identifies one of its rows. This interface always
-// uses the table ids and keys that the model has declared. Internally, Hemiola may store a table as
-// several tables in which one row holds a whole partition, but their ids and keys never appear
+// uses the table ids and keys that the model has declared. Hemiola may split a table into several
+// internal tables, which store each partition as a single row. Their ids and keys never appear
 // here. TableSet::model_table_of() converts such an internal id to the model's.
 class RowSource {
  public:

@@ -2,21 +2,21 @@
 // central scheduler. A rotated table is a matrix of parameters whose rows move to the node that
 // trains on them next, and a partition is a group of rows that moves as a whole (rotation.h).
 //
-// In one epoch, every worker needs each of the partitions that move, and there are more of those
-// than workers. One scheduler cannot arrange that many moves, and a fixed order would make all
-// workers as slow as the slowest. So, much as in NOMAD (Yun et al., VLDB 2014), partitions move
+// In one epoch, every worker needs each partition of the table, and there are more partitions than
+// workers. One scheduler cannot arrange that many moves, and a fixed order would make all workers
+// as slow as the slowest. So, much as in NOMAD (Yun et al., VLDB 2014), partitions move
 // asynchronously:
 //
 //  1. A worker *reserves* the next few partitions that it needs.
 //  2. A reservation goes to the partition's *owner*, the node that has it now, and waits until the
 //     partition is free. It is then *granted*: the partition moves to the worker's node, the worker
-//     *holds* it, and the remaining reservations are forwarded to that node.
+//     *holds* it, and other reservations for it are forwarded to that node.
 //  3. The worker trains on whichever partition it was granted first, and then releases it.
 //
-// A worker waits for a grant only while it holds none, so workers cannot wait for each other in a
-// circle. Reservations serve only to avoid conflicts. A read or write without a reservation still
-// fetches a partition at once, so the consistency of the table does not depend on reservations, and
-// they are simply forgotten when the set of nodes changes.
+// A worker waits for a grant only while it holds no partition, so the workers cannot deadlock.
+// Reservations serve only to avoid conflicts. A read or write without a reservation still fetches a
+// partition at once, so the consistency of the table does not depend on reservations, and they are
+// simply forgotten when the set of nodes changes.
 //
 // This class does one node's bookkeeping, and the class Rotation sends the messages.
 #pragma once

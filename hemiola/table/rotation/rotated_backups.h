@@ -9,10 +9,10 @@
 // backed up that version or a later one.
 //
 // A round also backs up the partitions that the node has changed and then passed on to another
-// node. Every node has many of these, so in a job with many nodes such a backup is *quiet*: its
-// receiver announces it only to its sender, instead of to all nodes. A quiet backup is also delayed
-// for a moment. At the end of a pass over the data all nodes begin a round, so the partition's
-// present owner usually backs up a later version meanwhile, and the quiet backup can be left out.
+// node. To save messages in a job with many nodes, such a backup is *quiet*: its receiver announces
+// it only to its sender, instead of to all nodes. A quiet backup is also delayed for a moment. At
+// the end of a pass over the data all nodes begin a round, so the partition's present owner usually
+// backs up a later version meanwhile, and the quiet backup can be left out.
 #pragma once
 
 #include <deque>

@@ -28,7 +28,8 @@ struct RotatedPartition {
 
   // `working` has the values that workers change. If the partition moves away during a training
   // step, they go on changing this buffer. `base` then has the values that were sent away, and
-  // `working` minus `base` is a *residue*, which must be added to the partition.
+  // `working` minus `base` is a *residue*, which this node adds to the partition after fetching it
+  // back.
   PartitionBuffer working;
   PartitionBuffer base;
 

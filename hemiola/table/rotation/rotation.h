@@ -20,7 +20,7 @@
 // If the job keeps backups of partitions on other nodes, a node that gives a partition away retains
 // its copy. At each commit, which makes the updates so far durable (safe_points.h), a node sends
 // the partitions that it has changed to the node with the next rank, in one *round* of backups.
-// That node announces that this version of a partition is now on two nodes, and all nodes drop
+// The receiver announces that this version of a partition is now on two nodes, and all nodes drop
 // their older copies. After a failure the newest surviving copy becomes the partition.
 //
 // table_service.h describes the public methods in detail.
@@ -47,8 +47,8 @@ class Rotation final : public TableService {
   // Recovery after a change of the set of nodes, in this order. Each node lists the copies that it
   // has (its *inventory*), plan() reads the lists of all nodes, and hand_over() makes the holder of
   // each partition's newest copy its owner. `lost_rows` supplies the rows of which no copy
-  // survives. plan() returns false if a list is malformed, and hand_over() if it has to be called
-  // again.
+  // survives. plan() returns false if a list is malformed. hand_over() returns false if it has to
+  // be called again.
   void write_inventory(Writer& writer) const override;
   bool plan(std::span<const Bytes> inventories) override;
   bool hand_over(LostRows& lost_rows) override;
@@ -70,7 +70,7 @@ class Rotation final : public TableService {
   // The requests of this node's workers. fetch() gets pointers to the partitions whose numbers are
   // in `call.keys`. intend() announces which partitions a worker will use soon, flush() ends its
   // use of those that it has fetched, and reserve() waits until it is granted one. flush() ignores
-  // `uses`.
+  // `uses`, the list of single rows that the worker has used.
   void fetch(FetchCall& call) override;
   void push(const TableCall&, TablePush&) override {}  // workers add to a partition themselves
   void intend(const TableCall& call, std::vector<Intent>& intents) override;
@@ -130,7 +130,7 @@ class Rotation final : public TableService {
   void on_request(const PartitionRequest& request);
   void on_reservation(const PartitionRequest& reservation);
   // Completes the worker's ReserveCall, if it waits in one and has been granted a partition.
-  // `last_holder` is recorded in the call as the node that the worker has waited for.
+  // `last_holder`, the node that last owned the partition, is stored in the call's `waited_for`.
   void serve_reserve_call(WorkerId worker, NodeId last_holder);
   // Sends a partition to `to`. If that answers a reservation, `granted_to` is the worker that made
   // it.

@@ -45,8 +45,9 @@ struct Announcement {
   uint32_t left = 0;      // still to be drawn
   std::vector<Key> keys;  // chosen ahead; empty if the rule chooses in draw()
   size_t next = 0;        // the first of `keys` that draw() has not looked at
-  size_t postponed = 0;   // keys[0 .. postponed) were put off, as their rows were not here
-  size_t used = 0;        // how many of the postponed keys have been drawn since
+  // draw() has skipped keys[0 .. postponed), whose rows had not arrived, and returns them last.
+  size_t postponed = 0;
+  size_t used = 0;  // how many of the postponed keys have been drawn since
 };
 
 class Sampler {

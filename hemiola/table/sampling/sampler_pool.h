@@ -5,8 +5,8 @@
 // next group is drawn.
 //
 // When the worker announces with prepare() that it will need n keys, the sampler takes the next n
-// of the resulting sequence of keys and prefetches their rows. So rows are fetched as far ahead as
-// draws are announced, and the worker need not wait for them.
+// of the resulting sequence of keys and prefetches their rows. If the worker calls prepare() early
+// enough, it need not wait for these rows.
 #pragma once
 
 #include "hemiola/table/sampling/sampler.h"

@@ -26,9 +26,9 @@ namespace hemiola::table {
 // long time.
 struct OwnedRow {
   // Bits of `flags`. Only the node's event loop, the thread that handles its messages, writes them.
-  static constexpr uint8_t kChanged = 1;      // it is listed in CopyState::changed
+  static constexpr uint8_t kChanged = 1;      // the row is listed in CopyState::changed
   static constexpr uint8_t kInDirectory = 2;  // other nodes may cache it and expect its changes
-  static constexpr uint8_t kLeased = 4;       // another node may change it, and have unsent updates
+  static constexpr uint8_t kLeased = 4;       // another node may hold unsent updates of it
 
   float* values = nullptr;  // nullptr: the row does not exist, or this node is not its owner
   std::atomic<uint8_t>* flags = nullptr;  // nullptr if the job has no other node
@@ -57,7 +57,7 @@ struct CopyState {
   // `changed` slots and in new rows.
   uint64_t base_version = 0;
   std::vector<uint32_t> changed;
-  bool is_primary = false;  // its last changes were made here, and did not come in a snapshot
+  bool is_primary = false;  // this node, as the owner, was the last to change this copy
   std::shared_ptr<const Watermarks> watermarks;  // nullptr: no push has been applied to this copy
 };
 

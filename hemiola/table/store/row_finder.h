@@ -16,9 +16,9 @@ namespace hemiola::table {
 
 // Both methods return one OwnedRow for each key, whose `values` points to the row's floats. find()
 // sets that pointer to null for rows that do not exist or that this node does not own.
-// find_or_create() also creates the missing rows that this node owns, unless the table requires
-// more updates of a key before it stores a row (RowStore::create_missing()). A returned span is
-// valid until the next call.
+// find_or_create() also creates the missing rows that this node owns, except those whose keys have
+// had fewer than `admit_after` updates, a setting of the table (RowStore::create_missing()). A
+// returned span is valid until the next call.
 //
 // If `copies` is given, find() also copies the rows that it finds into the array that `copies`
 // describes. The table must then be sparse, which means that its keys are arbitrary 64-bit numbers.

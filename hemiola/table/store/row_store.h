@@ -35,7 +35,7 @@ class RowStore {
 
   // Sets out[i] to the row of keys[i]. Its `values` are nullptr if the row has not been created, or
   // if this node does not own its partition. If `copies` is given, the rows that are found are also
-  // copied there, while they are in the processor's cache; the table must then be sparse.
+  // copied into its array, while they are in the processor's cache; the table must then be sparse.
   void find(std::span<const Key> keys, std::span<OwnedRow> out,
             const RowTargets* copies = nullptr) const;
   // Completes a result of find(): creates the missing rows of owned partitions. If `admit_after` is

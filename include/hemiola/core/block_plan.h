@@ -9,10 +9,10 @@
 //   BlockPlan plan;
 //   for (const Shard& shard : shards) plan.blocks.push_back({.examples = shard.size});
 //
-// A model such as matrix factorisation can also arrange its blocks in a grid, as DSGD does. For
-// example, block (i, j) has the ratings of user group i for item group j. Blocks in different rows
-// and columns of the grid update different parameters, so they can run in parallel without
-// conflicts.
+// A model such as matrix factorisation can also arrange its blocks in a grid, as in Gemulla et
+// al.'s distributed SGD (DSGD). For example, block (i, j) has the ratings of user group i for item
+// group j. Blocks in different rows and columns of the grid update different parameters, so they
+// can run in parallel without conflicts.
 #pragma once
 
 #include <cstdint>
@@ -62,9 +62,9 @@ struct BlockPlan {
   // If each row group updates one partition: the rank of the node that holds each partition. If it
   // is empty, the partitions are assigned to the nodes round-robin.
   std::vector<uint32_t> homes;
-  // To balance the load, the scheduler may move such a partition to another node. This is the cost
-  // of a move, expressed in examples. The scheduler weighs it against the number of examples in the
-  // row group, so partitions with few examples stay where they are.
+  // The cost, expressed in examples, of moving a row group's partition to another node to balance
+  // the load. The scheduler weighs it against the number of examples in the row group, so
+  // partitions with few examples stay where they are.
   uint32_t min_examples_to_move = 0;
 
   uint64_t examples() const {

@@ -34,8 +34,8 @@ struct MergePlan {
   };
   Rule rule = Rule::mean;
 
-  // For `adagrad`: the learning rate, multiplied by the number of rows that move the prediction for
-  // one example in the same direction (2 for a product of two embeddings).
+  // For `adagrad`: the learning rate, multiplied by the number of rows whose updates add up in
+  // the prediction for one example (2 for a product of two embeddings).
   float rate = 0;
   // For `adagrad`: the constant (epsilon) that AdaGrad adds to a sum of squared gradients before it
   // takes the square root.

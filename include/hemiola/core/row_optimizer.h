@@ -3,8 +3,8 @@
 // by ids and spread over the nodes. In the example below, `run` is the training program's handle to
 // Hemiola, and `dim` is the number of values in a row.
 //
-// Optimizers such as AdaGrad keep state for every parameter. If each worker applied them, that
-// state would have to be merged between nodes, which most optimizers do not allow. A table
+// Optimizers such as AdaGrad keep state for every parameter. If each worker ran its own optimizer,
+// that state would have to be merged between nodes, which most optimizers do not allow. A table
 // therefore stores the state with the row, and the node that owns the row applies the gradients.
 //
 //   Table items = run.table("items", {.dim = 16, .optimizer = rowwise_adagrad(0.05)});

@@ -38,8 +38,8 @@ enum class Access : uint8_t { read, write };
 
 struct TableSpec {
   std::string name;
-  // A dense table has the keys 0 .. rows - 1. With 0 the table is sparse: every 64-bit number is a
-  // key, and a row takes memory only once it has been used.
+  // A dense table has the keys 0 .. rows - 1. If `rows` is 0, the table is sparse: every 64-bit
+  // number is a key, and a row takes memory only once it has been used.
   uint32_t rows = 0;
   uint32_t row_length = 0;  // floats in a row, optimiser state included
   // How many of these floats are the model's values; 0 means all.

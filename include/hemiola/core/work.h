@@ -41,8 +41,9 @@ struct Hook {
     // When training starts or resumes from a checkpoint, and after a node has failed, left or
     // joined. Some blocks may have been processed in part.
     start,
-    // After a loop over blocks, and in any other collective operation (a call that all workers make
-    // together) that follows a push of updates to a table.
+    // At the end of Run::for_each_block(). The hook also runs in any other collective operation (a
+    // call that all workers make together), such as the end of Run::blocks(), if updates have been
+    // pushed to a table since the previous one.
     epoch,
     // Before a model or a checkpoint is written.
     save,

@@ -2,9 +2,9 @@
 //
 // Such a folder can contain a symbolic link that leads to the user's own files, a named pipe that
 // blocks its reader forever, or a device that never ends. The functions here accept only regular
-// files and real folders. They examine only the last component of a path, because those before it
-// are either the user's choice or have been checked by the caller. SECURITY.md has the threat
-// model.
+// files and folders, and no links to them. They examine only the last component of a path, because
+// those before it are either the user's choice or have been checked by the caller. SECURITY.md has
+// the threat model.
 #pragma once
 
 #include <string>

@@ -143,9 +143,9 @@ struct Packed {
     }
   }
 
-  // Packs the transpose of the n x depth matrix `rows` as rows first .. first + depth - 1 of a
-  // packed matrix with k rows. If the rows are scattered in memory (rows.at is not null),
-  // fetch<0>() prefetches the next ones for reading.
+  // Packs the transpose of `rows`, which is n x depth. `packed` is a k x n matrix, of which this
+  // fills `depth` rows, beginning with row `first`. If `rows` is scattered in memory (rows.at is
+  // not null), fetch<0>() prefetches its next rows for reading.
   static void pack_columns(const RowPlaces& rows, size_t n, size_t depth, size_t first, size_t k,
                            float* packed) {
     for (size_t j = 0; j < n; j += kPanel) {

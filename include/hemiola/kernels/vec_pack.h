@@ -50,7 +50,7 @@ using Floats = typename Pack<W>::Value;
 // HEMIOLA_LOAD declares the variable `name` and loads W floats into it. The empty asm statement
 // makes the register the only source of the value. The compiler then cannot reload it after another
 // thread has changed it, nor turn a loop into a call of memcpy, in which the thread sanitizer would
-// report such intended races.
+// report a race. Such races are intended, because threads may update parameters without locks.
 #define HEMIOLA_LOAD(W, name, from)                                                       \
   typename Pack<W>::Value name = *reinterpret_cast<const typename Pack<W>::Place*>(from); \
   asm("" : HEMIOLA_VECTOR_REGISTER(name))

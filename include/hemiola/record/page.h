@@ -38,9 +38,10 @@ std::string_view state_of(const ReportedRun& run);
 // Returns the HTML of the page: the report of a single run, or a comparison of several.
 std::string report_page(const std::vector<ReportedRun>& runs);
 
-// live_page() is the same page for a web server. Until no run is alive, it keeps updating itself
-// from the relative URL kLiveDataFile, at which the server must answer with live_data(). While
-// `runs` is empty, the page says that it waits for the run to begin.
+// live_page() is the same page for a web server. While a run is alive, it keeps updating itself
+// from the relative URL kLiveDataFile, at which the server must answer with live_data(). Its
+// content security policy therefore allows requests to that server. While `runs` is empty, the
+// page says that it waits for the run to begin.
 inline constexpr std::string_view kLiveDataFile = "data.json";
 std::string live_page(const std::vector<ReportedRun>& runs);
 std::string live_data(const std::vector<ReportedRun>& runs);

@@ -112,9 +112,8 @@ struct Peer {
   double bytes_received = 0;
   double messages_received = 0;
   double latency = 0;  // the shortest time that a message has taken
-  // These count only messages of at least 1 KB: the time during which they were under way, without
-  // the latency, and their total size. transfer_bytes / transfer_seconds is the rate that the link
-  // delivers.
+  // The time in transit, without the latency, and the total size of the messages of at least 1 KB.
+  // transfer_bytes / transfer_seconds is the rate that the link delivers.
   double transfer_seconds = 0;
   double transfer_bytes = 0;
 
@@ -161,16 +160,16 @@ struct Incident {
 inline constexpr std::array<std::string_view, 4> kIncidentNames = {"failed", "left", "joined",
                                                                    "checkpoint"};
 
-// One process of a node. A node that fails and is replaced has several.
+// The measurements of one process. A node has several if its process failed and was replaced.
 struct ProcessRecord {
   uint32_t node = 0;
   std::string host;
   uint32_t cores = 0;         // that the process may use; 0 in simulations
   bool uses_network = false;  // false if its links are Unix sockets, or if it has none
   uint32_t workers = 1;
-  double began = 0;  // the time at which this record begins
-  double ended = 0;  // the time up to which this record goes
-  // If this record combines several processes of the node: their number, and when the last began.
+  double began = 0;  // when these measurements begin
+  double ended = 0;  // when they end
+  // If they combine several processes of the node: their number, and when the last began.
   uint32_t processes = 1;
   double last_began = 0;
 

@@ -37,11 +37,11 @@ struct JobTable {
   RowNames names;
   // In an exact table (TableShape::exact), every update counts once even if work is repeated after
   // a failure. Each row then ends with `stamp_columns` floats, the *stamps*, that record which
-  // updates of each worker it contains. Their number depends on the number of workers, and may be
-  // zero.
+  // updates of each worker it contains. `stamp_columns` depends on the number of workers, and may
+  // be zero.
   //
   // A table that limits its growth, by creating rows only for recurring keys or by removing unused
-  // rows, ends each row with one float of bookkeeping. That float also counts as a stamp.
+  // rows, ends each row with one float of bookkeeping. `stamp_columns` includes that float.
   bool exact = false;
   uint32_t stamp_columns = 0;
 };

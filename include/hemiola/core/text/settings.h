@@ -71,8 +71,8 @@ class Setting {
   Path names() const { return path_; }  // whether the value names files
 
   // The current value as it would be written after key=, such as "3", "true", "auto" or "ssp(3)".
-  // "ssp(3)" is an example of a value that has its own notation. It selects SSP with a
-  // staleness of 3.
+  // "ssp(3)" is an example of a value that has its own notation. It selects stale synchronous
+  // parallel training with a staleness of 3.
   std::string text() const;
   // Describes the valid values: "a whole number from 1 to 4096".
   std::string wanted() const;
@@ -164,7 +164,7 @@ class Settings {
                Setting::Parsed{[&place] { return place ? place->name() : "auto"; }, read, {}, {}},
                effect);
   }
-  // Declares a table of such values by name: `{ items = "ssp(2)" }`.
+  // Declares a table that maps names to values with their own notation: `{ items = "ssp(2)" }`.
   template <class T>
   Setting& add(std::string_view key, std::map<std::string, T>& place, T (*parse)(std::string_view),
                std::string_view effect) {
