@@ -171,6 +171,13 @@ TEST(Swarm, A_joining_node_does_not_wait_forever_for_a_leader_that_has_gone) {
   EXPECT_EQ(yard.run(random_trial(4268)).wrong, "");
 }
 
+// The membership changes after the replicas were averaged at the end of an epoch, but before that
+// end is recorded. When the workers repeat the operation, their replicas no longer differ.
+TEST(Swarm, An_epoch_counts_its_examples_although_its_end_is_repeated) {
+  Yard yard;
+  EXPECT_EQ(yard.run(random_trial(22186)).wrong, "");
+}
+
 TEST(SlowSwarm, A_large_job_is_done_right_whatever_happens_to_its_nodes) {
   Yard yard;
   const auto nodes = flag("--nodes=");
