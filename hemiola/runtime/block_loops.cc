@@ -108,6 +108,9 @@ std::shared_ptr<const BlockPlan> BlockLoops::plan_for(WorkerGeneration& generati
   if (kind_ == Kind::evaluation) return std::make_shared<const BlockPlan>(std::move(plan));
   // Replicas that keep AdaGrad's sums to themselves learn worse from the same blocks each time.
   plan.stays = !config_.sync.averages() || config_.sync.average.rule.merges();
+  // Stamps protect a failed node's block only until another process uses that node's number (see
+  // ask_for_block()). With one queue of blocks for all nodes, such a block is repeated soon.
+  if (kind_ == Kind::copying && declared_.has_stamps()) plan.stays = false;
   const TableSet& tables = generation.node.tables;
   // A worker must not hold a column while it waits for others in a round of averaging.
   plan.workers_reserve_columns = !generation.node.borrowed_replicas && !config_.sync.strict &&

@@ -26,6 +26,34 @@ TEST(UserProgram, An_exact_table_has_each_push_once_whichever_node_fails) {
   EXPECT_GT(twice_if_plain, 0U) << "the control: without stamps some pushes count twice";
 }
 
+// The replacement of node 1 ends up alone, so it must take blocks, and overwrites the stamps of the
+// process that it replaces. The block that this process left unfinished must be repeated by then.
+TEST(UserProgram, An_exact_table_has_each_push_once_when_two_nodes_fail_in_one_epoch) {
+  for (uint64_t seed = 1; seed <= 10; ++seed) {
+    SCOPED_TRACE("seed " + std::to_string(seed));
+    Random random(seed);
+    const double first = random.uniform(0.1, 0.3);
+    Config config = silent({.nodes = 2, .workers = 2, .scheme = "bsp strict", .seed = seed});
+    config.simulation = {.ns_per_example = 1e7,
+                         .kills = {{1, first}, {0, first + 0.5}},
+                         .restarts = {{1, first + 0.01}}};
+    constexpr size_t kExamples = 800, kRows = 5;  // every block pushes to every row
+    std::vector<float> counts;
+    const Result result = simulate(config, [&](hemiola::Run& run) {
+      const Table table = run.table("counts", {.rows = kRows, .exact = true});
+      for (const Examples block : run.blocks(kExamples, 10)) {
+        for (const size_t example : block) {
+          table.push({example % kRows}, {1});
+          run.step(1);
+        }
+      }
+      run.once([&] { counts = table.values(); });
+    });
+    EXPECT_EQ(result.nodes_lost, 2U);
+    EXPECT_EQ(counts, std::vector<float>(kRows, kExamples / kRows));
+  }
+}
+
 TEST(UserProgram, Pushes_of_surviving_nodes_count_once_wherever_rows_are) {
   uint64_t seed = 1000;
   for (const std::string placement : {"static", "relocate", "replicate", "nups", "intent"}) {
