@@ -218,6 +218,8 @@ class ClusterStateMachine : public StateMachine {
   bool tracks_members() const;
   void on_member_lost(NodeId peer, MemberLinks::Cause cause, const std::string& why, Instant now,
                       Outbox& out);
+  // Dials the member, unless it is connected or is being dialled already.
+  void redial_member(NodeId peer, Instant now, Outbox& out);
   void on_link_report(NodeId from, Generation generation, const Heartbeat& heartbeat, Instant now,
                       Outbox& out);
   void review_links(Instant now, Outbox& out);

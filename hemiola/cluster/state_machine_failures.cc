@@ -29,10 +29,12 @@ void ClusterStateMachine::on_member_lost(NodeId peer, MemberLinks::Cause cause,
   link_monitor_.links().lose(peer, cause, why, now);
   const bool on_demand =
       opens_on_demand(membership_, heartbeat_plan_.is_large(membership_), options_.self, peer);
-  if ((peer < options_.self || on_demand) && !connections_.is_connected(peer) &&
-      !connections_.is_dialling(peer)) {
-    connections_.dial(peer, membership_.party(*membership_.position_of(peer)).address, now, out);
-  }
+  if (peer < options_.self || on_demand) redial_member(peer, now, out);
+}
+
+void ClusterStateMachine::redial_member(NodeId peer, Instant now, Outbox& out) {
+  if (connections_.is_connected(peer) || connections_.is_dialling(peer)) return;
+  connections_.dial(peer, membership_.party(*membership_.position_of(peer)).address, now, out);
 }
 
 void ClusterStateMachine::on_link_report(NodeId from, Generation generation,
@@ -156,6 +158,11 @@ void ClusterStateMachine::wait_while_blocked(Instant now, Outbox& out) {
   }
   const Duration waited = now - blocked_->since;
   if (waited < kUntilBlocked) return;
+  // A peer that should dial this node may have been replaced by a process that knows nothing of it.
+  // Finding that process shows that the old one has ended, which may give this node a quorum.
+  for (const NodeId peer : failed_peers) {
+    if (membership_.has(peer)) redial_member(peer, now, out);
+  }
   if (auto log = std::exchange(blocked_->log, std::nullopt)) {
     out.log(coordinates() || link_monitor_.holds_roll_call() ? Level::warning : Level::info,
             why + ": the job pauses, and waits up to " + text_of(options_.patience) +

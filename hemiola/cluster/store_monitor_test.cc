@@ -10,7 +10,8 @@ TEST(StoreMonitor, A_restored_membership_skips_many_generations_whatever_the_las
   constexpr uint32_t kNodes = 3;
   for (uint32_t last = 1; last <= 4000; ++last) {
     for (NodeId self{0}; self.value < kNodes; ++self.value) {
-      const Generation next = StoreMonitor().next_restore_generation(self, kNodes, Generation{last});
+      const Generation next =
+          StoreMonitor().next_restore_generation(self, kNodes, Generation{last});
       ASSERT_GT(next.value, last + 500) << "node " << self.value << " after generation " << last;
     }
   }

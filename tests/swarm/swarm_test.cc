@@ -171,6 +171,16 @@ TEST(Swarm, A_joining_node_does_not_wait_forever_for_a_leader_that_has_gone) {
   EXPECT_EQ(yard.run(random_trial(4268)).wrong, "");
 }
 
+// Nodes 2 and 3 are killed while their links to node 1 are down, and so is the leader. Their new
+// processes contact only the leader's, so node 1 must find out by itself that the old ones are
+// gone.
+TEST(Swarm, The_last_node_continues_when_it_finds_that_the_others_were_replaced) {
+  Yard yard;
+  const Outcome outcome = yard.run(random_trial(20532));
+  EXPECT_EQ(outcome.wrong, "");
+  EXPECT_FALSE(outcome.lost);
+}
+
 // The membership changes after the replicas were averaged at the end of an epoch, but before that
 // end is recorded. When the workers repeat the operation, their replicas no longer differ.
 TEST(Swarm, An_epoch_counts_its_examples_although_its_end_is_repeated) {
