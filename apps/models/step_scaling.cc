@@ -46,7 +46,8 @@ StepScaling step_scaling_for_rows(const Parallelism& parallelism, uint32_t batch
   const auto share =
       static_cast<uint32_t>(std::clamp<uint64_t>(few, std::min(batch, kMinBatch), batch));
   if (!grows(parallelism) || (parallelism.merges && adagrad)) return {share};
-  // AdaGrad's sums are averaged too, which already gives a factor of sqrt(workers).
+  // Each replica's AdaGrad sums cover only its own share of the examples, which already gives a
+  // factor of sqrt(workers).
   const auto workers = static_cast<float>(parallelism.workers);
   return {share, adagrad ? std::sqrt(workers) : workers};
 }

@@ -38,8 +38,8 @@ struct StepScaling {
   float rate = 1;      // factor on the learning rate
 };
 
-// The factor on AdaGrad's initial sum of squared gradients. Averaging n replicas divides each one's
-// additions to these sums by n, so the factor is 1 / n up to n = 4. For more replicas it is n / 16,
+// The factor on AdaGrad's initial sum of squared gradients. Each of n replicas adds only its share
+// of the examples to its sums, so the factor is 1 / n up to n = 4. For more replicas it is n / 16,
 // but at most 1, so that the first update is never more than 4 times as large as in one process.
 float adagrad_initial_sum_factor(const Parallelism& parallelism);
 
