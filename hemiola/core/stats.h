@@ -53,8 +53,8 @@ struct TableStats {
   uint64_t local_rows = 0;   // accesses to rows that this node owns
   uint64_t remote_rows = 0;  // accesses to rows of other nodes, cached or fetched
   uint64_t missed_rows = 0;  // rows that were not on this node when a worker needed them
-  // How often a row has moved to this node, so that the node may update it without telling the
-  // owner. If whole groups of rows move, each group counts once.
+  // How often this node has obtained a lease on a row, which is the temporary right to update it
+  // without telling the owner. If whole groups of rows move to the node, each group counts once.
   uint64_t moved_rows = 0;
   uint64_t pulled_rows = 0;  // rows requested from other nodes
   uint64_t pushed_rows = 0;  // changed rows whose change was passed on to their owner

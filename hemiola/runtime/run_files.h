@@ -30,10 +30,10 @@ inline constexpr size_t kPlanInBlock = 0, kExamplesInBlock = 1, kFirstSumInBlock
 // The examples in the finished blocks of the log's current pass.
 double examples_done_in(const ProgressLog& log);
 
-// An evaluation of the model is divided into numbered parts. Returns the parts that this worker
-// evaluates. Under the synchronisation method "rotate", in which groups of parameters move to the
-// node that needs them, these are parts whose parameters are on the worker's node. All workers must
-// call it.
+// The program divides the work of evaluating the model into numbered parts, such as slices of the
+// test data. Returns the parts that this worker evaluates. Under the synchronisation method
+// "rotate", in which groups of parameters move to the node that needs them, these are parts whose
+// parameters are on the worker's node. All workers must call it.
 std::vector<uint32_t> local_parts(WorkerGeneration& generation, const Evaluation& evaluation);
 
 // Thread safety: belongs to the thread that runs the user's training code (the *program*) for one

@@ -13,8 +13,8 @@
 
 namespace hemiola {
 
-// A tabular data set: the training and test examples, with the names of the classes and the class
-// of each example.
+// A tabular data set. Its base class has the training and test examples and the names of their
+// features. This adds the names of the classes, and the class of each example.
 struct DenseTable : NamedExamples {
   Dictionary classes;
   BigArray<uint8_t> train_class, test_class;  // by example
@@ -62,8 +62,8 @@ class DenseRecords final : public DenseExamples {
                const DenseColumns& columns);
 
  private:
-  // Writes an example to position i of the batch `to`. `seed` is ignored here; other subclasses of
-  // DenseExamples use it to augment images.
+  // Writes an example to position i of `to`, the buffer for the network's batch of inputs. `seed`
+  // is ignored here; other subclasses of DenseExamples use it to augment images.
   void put(size_t example, std::optional<uint64_t> seed, size_t i,
            const DensePlanes& to) const override;
 

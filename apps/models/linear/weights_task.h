@@ -42,9 +42,10 @@ class WeightsTask : public Task {
   }
 
   // Returns the plan for `merge`: the nodes' changes to a row are added up, and the sum is scaled
-  // down so that it does not overshoot. How much follows from AdaGrad's sums and from `rate`, the
-  // learning rate times the subclass's estimate of how many rows move one example's prediction in
-  // the same direction. `uses` says for each row how many examples have its feature.
+  // down so that it does not overshoot. The scale is computed from AdaGrad's sums and from `rate`.
+  // That is the learning rate times the subclass's estimate of how many of an example's features
+  // are redundant, so that their weights all correct the same error. `uses` says for each row how
+  // many examples have its feature.
   //
   // In the result, `times` says how often per epoch each row is merged, which is
   // sqrt(uses / kUsesForOneMerge). `examples` is how many examples a node must process between two
