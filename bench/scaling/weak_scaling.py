@@ -111,9 +111,9 @@ def draw(efficiencies: dict[str, list[float]], counts: list[int]) -> str:
     def up(share: float) -> float:
         return top + height * (1 - share)
 
-    parts = ['<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 700 330" width="700" '
+    parts = ['<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 740 330" width="740" '
              'height="330" font-family="Helvetica, Arial, sans-serif">',
-             '<rect width="700" height="330" fill="#ffffff"/>',
+             '<rect width="740" height="330" fill="#ffffff"/>',
              text(left + width / 2, top + height + 40, "simulated nodes", colour=FAINT),
              text(14, up(0.5), "weak-scaling efficiency", colour=FAINT,
                   more=f' transform="rotate(-90 14 {up(0.5):.0f})"')]
