@@ -85,7 +85,8 @@ bool Operations::synchronise(WorkerGeneration& generation, const std::string& ca
   const bool replicas_changed = averages && replicas_.average(generation) && !generation.node.steps;
   const bool anyone_changed = sums[2] > 0 || replicas_changed;
   if (anyone_changed) {
-    // If the attempt is aborted below, the next one could not tell from the averaged replicas.
+    // Remembers the change in case the attempt is aborted below. The next attempt would find the
+    // replicas averaged already, and conclude that nobody has trained.
     position_.changed = true;
     generation.model_is_evaluated = false;
     generation.state->end_pass();
