@@ -59,8 +59,8 @@ epochs = 4
 """
 
 
-# Each step takes a worker a millisecond, so that a run lasts as long on a fast machine as on a slow
-# one.
+# Workers stall for a millisecond in each step, so that a run lasts about as long on a fast machine
+# as on a slow one.
 PACE = ["--stall-chance=1", "--stall=1ms"]
 
 # The option with which a run records its events for Hemiola.events().
@@ -69,7 +69,7 @@ EVENTS = f"--events={EVENTS_FILE}"
 
 
 class Hemiola:
-    """Runs the program in a folder of its own."""
+    """Runs the hemiola program in a test's temporary folder."""
 
     def __init__(self, program, folder):
         self.program = program
@@ -85,26 +85,27 @@ class Hemiola:
         return str(path)
 
     def environment(self, more=None):
-        # What a launcher of this machine may have set must not reach the program.
+        # Variables that a launcher such as Slurm may have set must not reach the program.
         base = {k: v for k, v in os.environ.items() if k in ("PATH", "HOME", "LANG", "TERM")}
         return {**base, **(more or {})}
 
-    def run(self, *words, env=None, timeout=120):
-        return subprocess.run([self.program, *words], cwd=self.folder, text=True,
+    def run(self, *args, env=None, timeout=120):
+        return subprocess.run([self.program, *args], cwd=self.folder, text=True,
                               capture_output=True, timeout=timeout, env=self.environment(env))
 
-    def start(self, *words, env=None, **more):
-        options = {"cwd": self.folder, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE, **more}
-        return subprocess.Popen([self.program, *words], text=True, env=self.environment(env),
+    def start(self, *args, env=None, **kwargs):
+        options = {"cwd": self.folder, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE,
+                   **kwargs}
+        return subprocess.Popen([self.program, *args], text=True, env=self.environment(env),
                                 **options)
 
-    def train(self, *words, **more):
-        done = self.run("train", self.job, *words, **more)
+    def train(self, *args, **kwargs):
+        done = self.run("train", self.job, *args, **kwargs)
         assert done.returncode == 0, done.stderr
         return done
 
     def run_in(self, out="runs/job"):
-        """The folder of the newest run there, or of the one that --out has put there."""
+        """The folder of the newest run in `out`, or `out` itself if --out put a run there."""
         folder = self.folder / out
         return folder / os.readlink(folder / "latest") if (folder / "latest").exists() else folder
 
@@ -122,7 +123,7 @@ class Hemiola:
         return [event for event in map(json.loads, lines) if kind in (None, event["event"])]
 
     def wait_for_event(self, run, kind, condition=lambda event: True, file=EVENTS_FILE):
-        """Waits for an event of this kind that meets the condition. `run` must not end before."""
+        """Waits for an event of this kind that meets the condition. Fails if `run` exits first."""
         wait_until(lambda: any(map(condition, self.events(kind, file))), of=[run])
 
     def wait_for_nodes(self, run, file=EVENTS_FILE, **totals):
@@ -140,17 +141,17 @@ class Hemiola:
         """The number of nodes after each change of the membership."""
         return [event["nodes"] for event in self.events("nodes_changed", file)]
 
-    def run_with_events(self, command, *words, **more):
+    def run_with_events(self, command, *args, **kwargs):
         """Returns the finished process and its events. Earlier events are discarded."""
         (self.folder / EVENTS_FILE).unlink(missing_ok=True)
-        return self.run(command, EVENTS, *words, **more), self.events()
+        return self.run(command, EVENTS, *args, **kwargs), self.events()
 
     def failure_codes(self, file=EVENTS_FILE):
         return {event["code"] for event in self.events("run_failed", file)}
 
-    def refused(self, *words, status=1, env=None, timeout=60):
-        """The one sentence with which the program refuses."""
-        done = self.run(*words, env=env, timeout=timeout)
+    def refused(self, *args, status=1, env=None, timeout=60):
+        """Checks that the program exits with `status` and a one-line error, and returns it."""
+        done = self.run(*args, env=env, timeout=timeout)
         assert done.returncode == status, (done.returncode, done.stdout, done.stderr)
         lines = done.stderr.strip().splitlines()
         assert len(lines) == 1 and lines[0].startswith("hemiola: "), done.stderr
@@ -166,7 +167,7 @@ def hemiola(request, tmp_path):
 
 
 def children(pid):
-    """Processes that this process has started, the oldest first. Their numbers may wrap."""
+    """The live child processes of `pid`, oldest first, even if process ids have wrapped around."""
     found = []
     for stat in pathlib.Path("/proc").glob("[0-9]*/stat"):
         try:
@@ -175,19 +176,19 @@ def children(pid):
             continue
         if int(fields[1]) == pid and fields[0] != "Z":
             found.append(int(stat.parent.name))
-    most = int(pathlib.Path("/proc/sys/kernel/pid_max").read_text())
-    return sorted(found, key=lambda child: (child - pid) % most)
+    pid_max = int(pathlib.Path("/proc/sys/kernel/pid_max").read_text())
+    return sorted(found, key=lambda child: (child - pid) % pid_max)
 
 
 def nodes_of(pid):
-    """Of its children, the nodes of the job; the membership store is not one."""
+    """The children of the launcher `pid` that are nodes, which excludes the membership store."""
     found = []
     for child in children(pid):
         try:
-            words = pathlib.Path(f"/proc/{child}/cmdline").read_bytes().split(b"\0")
+            argv = pathlib.Path(f"/proc/{child}/cmdline").read_bytes().split(b"\0")
         except OSError:
             continue
-        if b"node" in words:
+        if b"node" in argv:
             found.append(child)
     return found
 
@@ -207,18 +208,18 @@ def alive(pid):
 
 
 def wait_until(condition, seconds=60, of=()):
-    """Of processes that must not end before."""
-    until = time.monotonic() + seconds
+    """Polls `condition` until it holds. Fails on a timeout, or if a process in `of` exits first."""
+    deadline = time.monotonic() + seconds
     while not condition():
         for process in of:
             assert process.poll() is None, process.communicate()[1]
-        assert time.monotonic() < until, "waited in vain"
+        assert time.monotonic() < deadline, "timed out waiting for the condition"
         time.sleep(0.02)
 
 
 def free_port():
-    """The next one is free too: it is where the nodes of torchrun meet. Both lie below those that
-    the system hands out."""
+    """Returns a free port whose successor is free too, because nodes that torchrun starts meet at
+    MASTER_PORT + 1. Both ports are below the system's range of ephemeral ports."""
     while True:
         port = 12000 + 2 * secrets.randbelow(8000)
         with socket.socket() as one, socket.socket() as other:
@@ -231,7 +232,7 @@ def free_port():
 
 
 def end(process):
-    """Whatever a test has left of it."""
+    """Kills the process if it is still running, and waits for it to exit."""
     if process.poll() is None:
         process.send_signal(signal.SIGKILL)
     process.communicate()

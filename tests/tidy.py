@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
-"""Style as a test: what a reader of this repository may rely on, checked in every file.
+"""Checks the style and layering rules of this repository in every file.
 
 usage: tests/tidy.py [ROOT]
 
-Prints `file:line: what is wrong; what to do instead`, one a line, and exits with 1 when there is
-any. Rules are functions named after what they check; add one, and a bad snippet in tidy_test.py.
+Prints one line `file:line: what is wrong; what to do instead` for each violation, and exits with 1
+if there are any. Each rule is a function that is named after what it checks. To add a rule, list
+its function in RULES and add a snippet that violates it to tidy_test.py.
 """
 
 import ast
@@ -17,7 +18,7 @@ COLUMNS = 100
 FUNCTION_LINES = 70
 
 # The folders that each folder may include, besides itself. A header in include/hemiola/FOLDER
-# belongs to that folder. Those directly in include/hemiola are the API, which all may see.
+# belongs to that folder. Those directly in include/hemiola are the API, which all may include.
 ENGINE_LAYERS = {
     "core": ["kernels"],
     "kernels": ["core"],
@@ -54,14 +55,15 @@ INCLUDE_ROOTS = ("include/", "", "apps/")
 # The only files of the runtime that may know whether they run on sockets or in the simulator.
 DRIVERS = re.compile(r"hemiola/runtime/(real_node|simulate\w*|worker_slot)\.\w+")
 
-# Folders without clock, thread, socket, file or chance of their own.
+# Folders whose code must not use clocks, threads, sockets, files or its own source of randomness.
 PURE = {"core", "cluster", "table", "average", "steps", "models"}
 IMPURE_HEADERS = re.compile(
     r"<(thread|chrono|random|mutex|shared_mutex|condition_variable|future|fstream|filesystem|ctime"
     r"|time\.h|pthread\.h|unistd\.h|poll\.h|fcntl\.h|sys/(socket|epoll|time|un|eventfd)\.h"
     r"|(netinet|arpa)/\w+\.h)>")
 
-# Calls that belong to one place: what, its pattern, the files that may, what others do instead.
+# Calls that only certain files may make. Each entry has a description, a pattern for the call, a
+# pattern for the files that may make it, and advice on what other files should do instead.
 BANNED_CALLS = [
     ("a clock call", r"\b\w+_clock::now|\bclock_gettime\b|\bgettimeofday\b|\bstd::time\(",
      r"hemiola/(net/|launch/|report/(event_stream|terminal_listener)|runtime/emergency_checkpoint)"
@@ -79,10 +81,10 @@ BANNED_CALLS = [
      r"apps/cli/program\.cc|hemiola/launch/", "read it in cli/program.cc and pass an option"),
 ]
 
-# Headers that cost much to compile: one source file of a folder each.
-HEAVY = ["CLI/", "toml++/", "spdlog/"]
+# Headers that are slow to compile. Only one source file per folder may include each of them.
+HEAVY_HEADERS = ["CLI/", "toml++/", "spdlog/"]
 
-# Sources without a header or test of their name (or of its first words), and why.
+# Source files that may lack a header or a test (see has_companion_file), each with the reason.
 EXCEPTIONS = {
     "apps/cli/program.cc": "the whole program: tests/cli/command_line_test.py",
     "apps/cli/training_commands.cc": "whole commands: tests/cli",
@@ -179,15 +181,16 @@ EXCEPTIONS = {
     "hemiola/table/store/partition.cc": "a part of RowStore: row_store_test.cc",
     "hemiola/transfer/calls.cc": "two messages that machine_test.cc sends",
 }
-# Catch blocks in pure folders, and why.
+# Files in pure folders that may have catch blocks, each with the reason.
 CATCHES = {
     "hemiola/core/node_core.cc": "a value that is not finite is found deep inside a machine",
     "hemiola/average/state_machine.cc": "a malformed message is dropped with a log line",
     "hemiola/table/access/call_poster.cc": "its destructor waits for calls that may fail",
 }
 
-# Memory that a node's workers share with its event loop. No lock is held while a thread waits for
-# a call, so in the simulator, which has one thread, every lock is free.
+# Files in pure folders that may use a mutex, because they hold memory that a node's workers share
+# with its event loop. No lock is held while a thread waits for a call, so in the simulator, which
+# has one thread, every lock is free.
 LOCKS = {
     "hemiola/table/cache/row_cache.h",
     "hemiola/table/node_table.h",
@@ -196,7 +199,7 @@ LOCKS = {
     "hemiola/table/store/row_store.h",
 }
 
-# Variables with static life, and why.
+# Files that may have mutable static variables, each with the reason.
 STATICS = {
     "apps/cli/training_commands.cc": "what a signal handler sees has no owner",
     "hemiola/core/memory/bytes.cc": "like malloc, it serves whoever makes a message",
@@ -204,8 +207,8 @@ STATICS = {
     "hemiola/net/stop_signals.cc": "what a handler of a signal sees has no owner",
 }
 
-CODE = (".h", ".cc")
-TEXT = CODE + (".py", ".sh", ".cmake", ".md", ".toml", ".txt", ".json", ".yml")
+CPP_SUFFIXES = (".h", ".cc")
+TEXT_SUFFIXES = CPP_SUFFIXES + (".py", ".sh", ".cmake", ".md", ".toml", ".txt", ".json", ".yml")
 
 
 def folder_of(path):
@@ -227,18 +230,18 @@ class File:
         self.text = (root / path).read_text(encoding="utf-8", errors="replace")
         self.lines = self.text.splitlines()
         self.suffix = Path(path).suffix
-        self.is_cpp = self.suffix in CODE
-        self.code = blank(self.text) if self.is_cpp else self.text
+        self.is_cpp = self.suffix in CPP_SUFFIXES
+        self.code = blank_comments_and_literals(self.text) if self.is_cpp else self.text
         self.code_lines = self.code.splitlines()
         self.folder = folder_of(path)
         self.is_test = self.is_cpp and ("_test." in path or "_fuzz." in path or "test_" in path
                                         or "_for_test" in path)
 
     def includes(self):
-        """(line number, what is included), with its quotes or brackets."""
+        """Yields (line number, included name). The name keeps its quotes or brackets."""
         for number, line in enumerate(self.lines, 1):
             found = re.match(r'\s*#\s*include\s*(["<][^">]+[">])', line)
-            if found and self.path.startswith("examples/"):  # projects of their own
+            if found and self.path.startswith("examples/"):  # each is a separate project
                 yield number, found.group(1).replace('"', f'"{Path(self.path).parent}/', 1)
             elif found:
                 yield number, found.group(1)
@@ -249,16 +252,16 @@ class File:
                 yield number
 
 
-def spaces(pattern, text, flags=0, keep="\n"):
-    """The text with what matches made blank, so that the rest stays where it is."""
+def blank_matches(pattern, text, flags=0, keep="\n"):
+    """Replaces each match with spaces, so that the remaining text keeps its position."""
     return re.sub(pattern, lambda m: re.sub(f"[^{keep}]", " ", m.group()), text, flags=flags)
 
 
-def blank(text):
-    """Comments and the contents of literals become spaces; the lines stay where they are."""
+def blank_comments_and_literals(text):
+    """Replaces comments and the contents of literals with spaces, and keeps the line breaks."""
     token = (r'//[^\n]*|/\*.*?\*/|R"(\w*)\(.*?\)\1"|"(?:\\.|[^"\\\n])*"|'
              r"(?<![0-9a-fA-F])'(?:\\.|[^'\\\n])+'")
-    return spaces(token, text, re.DOTALL, keep="\n\"'")
+    return blank_matches(token, text, re.DOTALL, keep="\n\"'")
 
 
 def read_tree(root):
@@ -271,7 +274,7 @@ def read_tree(root):
         paths = [str(p.relative_to(root)) for p in root.rglob("*")
                  if not re.match(r"(\.git|\.venv|build[^/]*|runs)(/|$)", str(p.relative_to(root)))]
     wanted = [p for p in sorted(set(paths)) if (root / p).is_file()
-              and (p.endswith(TEXT) or Path(p).name in ("Makefile", "run"))]
+              and (p.endswith(TEXT_SUFFIXES) or Path(p).name in ("Makefile", "run"))]
     return {p: File(root, p) for p in wanted}
 
 
@@ -288,12 +291,15 @@ def columns(files):
 
 
 def cpp_functions(code):
-    """(first line, last line) of function bodies: outermost braces whose head has parentheses."""
-    code = spaces(r"(?m)^\s*#(?:[^\n\\]|\\.|\\\n)*", code)
+    """Yields (first line, last line) of each function.
+
+    A function is recognised as an outermost pair of braces whose head contains parentheses.
+    """
+    code = blank_matches(r"(?m)^\s*#(?:[^\n\\]|\\.|\\\n)*", code)
     scopes, start, head_at, inside = [], None, 0, 0
     for at, char in enumerate(code):
         if char == "{":
-            head = spaces(r"^\s*(public|private|protected)\s*:", code[head_at:at])
+            head = blank_matches(r"^\s*(public|private|protected)\s*:", code[head_at:at])
             if inside == 0:
                 scope = re.search(r"\b(namespace|class|struct|union|enum)\b[^()]*$", head)
                 if "(" in head and not scope:
@@ -404,8 +410,8 @@ def ownership(files):
                 yield f.path, number, "new or delete; let unique_ptr or a container own it"
 
 
-def statics(files):
-    """Variables with static life that can change; functions and constants are fine."""
+def mutable_statics(files):
+    """Finds mutable static and global variables. Static functions and constants are allowed."""
     inner = (r"^\s*(?:inline\s+)?(?:static|thread_local)\b(?!.*\bconst(expr|init)?\b)"
              r"[^()=;{]*[=;{]")
     other = ("using|return|class|struct|enum|union|namespace|template|typedef|concept|friend|extern"
@@ -418,34 +424,38 @@ def statics(files):
                 yield f.path, number, "a variable that nobody owns; own it where main sees it"
 
 
-def named_after(stem, ending, files):
-    """Whether NAME, or the noun it is a part of (world_faults: world), has a file so named."""
+def has_companion_file(stem, ending, files):
+    """Whether a file with this ending is named after `stem` or after its first words.
+
+    For example, world.h counts as the header of world_faults.cc.
+    """
     folder, _, name = stem.rpartition("/")
     words = name.split("_")
-    nouns = ["_".join(words[:n]) for n in range(len(words), 0, -1)]
+    prefixes = ["_".join(words[:n]) for n in range(len(words), 0, -1)]
     if folder == "hemiola/runtime" and ending == "_test.cc":
-        nouns.append("run")  # its parts are tested through the public API
+        prefixes.append("run")  # its parts are tested through the public API
     if folder.count("/") > 1 or folder.endswith("/codec"):
-        nouns.append(folder.rpartition("/")[2])  # models/kge/batch: kge
+        prefixes.append(folder.rpartition("/")[2])  # kge.h counts for models/kge/batch.cc
     places = [folder, f"include/{folder}", "include/hemiola"]
-    return any(f"{place}/{noun}{ending}" in files for place in places for noun in nouns)
+    return any(f"{place}/{prefix}{ending}" in files for place in places for prefix in prefixes)
 
 
 def companions(files):
-    """A contract and a proof for each source; parts of a noun may share those of the noun."""
-    needless = set(EXCEPTIONS)
+    """Each source file needs a header and a test, which it may share with related files."""
+    unused_exceptions = set(EXCEPTIONS)
     for f in files.values():
         if f.suffix != ".cc" or not f.folder or f.is_test or f.path.endswith("/main.cc"):
             continue
         stem = f.path[:-3]
-        missing = [stem + e for e in (".h", "_test.cc") if not named_after(stem, e, files)]
+        missing = [stem + e for e in (".h", "_test.cc")
+                   if not has_companion_file(stem, e, files)]
         if missing and f.path in EXCEPTIONS:
-            needless.discard(f.path)
+            unused_exceptions.discard(f.path)
         elif missing:
             yield f.path, 1, (f"{' and '.join(missing)} missing; write it, or a line in EXCEPTIONS "
                               "of tests/tidy.py that says why not")
     if "tests/tidy.py" in files:
-        for path in sorted(needless):
+        for path in sorted(unused_exceptions):
             yield "tests/tidy.py", 1, f"{path} is no exception any more; take its line out"
 
 
@@ -462,7 +472,7 @@ def heavy_headers(files):
     for f in files.values():
         if f.is_cpp and f.folder and not f.is_test:
             for number, name in f.includes():
-                for heavy in HEAVY:
+                for heavy in HEAVY_HEADERS:
                     if name.startswith("<" + heavy):
                         users.setdefault((heavy, f.folder), {}).setdefault(f.path, number)
     for (heavy, _), paths in users.items():
@@ -472,15 +482,15 @@ def heavy_headers(files):
                                       "in one source file and give that a plain interface")
 
 
-def leftovers(files):
+def leftover_marks(files):
     for f in files.values():
         for number, line in enumerate(f.lines, 1):
             if re.search(r"\b(FIX" r"ME|TO" r"DO|XX" r"X|HA" r"CK)\b", line):
                 yield f.path, number, "a leftover mark; do it, or say in words why it is not done"
 
 
-def talk(files):
-    """A file stands for itself: no machine's paths, no word to whoever reads the change."""
+def local_paths_and_review_remarks(files):
+    """Finds paths that exist on only one machine, and remarks addressed to a change's reviewer."""
     paths = r"(?<![\w.])/(home|root|work|mnt|Users)/\w"
     words = r"(?i)\bas (requested|discussed)\b|\basked (me|us) to\b"
     for f in files.values():
@@ -492,16 +502,16 @@ def talk(files):
 
 
 def anchors(text):
-    """The places of a document that a link may name, as GitHub makes them."""
-    heads = re.findall(r"(?m)^#+ +(.*)$", re.sub(r"(?s)```.*?```", "", text))
-    return {re.sub(r"[^\w\- ]", "", h.strip().lower()).replace(" ", "-") for h in heads}
+    """The anchors that GitHub generates for the headings of a Markdown document."""
+    headings = re.findall(r"(?m)^#+ +(.*)$", re.sub(r"(?s)```.*?```", "", text))
+    return {re.sub(r"[^\w\- ]", "", h.strip().lower()).replace(" ", "-") for h in headings}
 
 
 def dead_links(files, root):
     for f in files.values():
         if f.suffix != ".md":
             continue
-        text = spaces(r"(?s)```.*?```|`[^`\n]*`", f.text)
+        text = blank_matches(r"(?s)```.*?```|`[^`\n]*`", f.text)
         for found in re.finditer(r"\]\(([^)\s]+)\)", text):
             link = found.group(1)
             if re.match(r"[a-z]+:", link):
@@ -526,7 +536,8 @@ def test_names(files):
 
 
 RULES = [columns, function_length, layers, include_paths, purity, banned_calls,
-         ownership, statics, companions, unused_headers, heavy_headers, leftovers, talk, test_names]
+         ownership, mutable_statics, companions, unused_headers, heavy_headers, leftover_marks,
+         local_paths_and_review_remarks, test_names]
 
 
 def complaints(root):

@@ -1,4 +1,4 @@
-"""Each rule of tidy.py fires on a bad snippet, and on no good one."""
+"""Checks that each rule of tidy.py reports a bad snippet, and that no rule reports good files."""
 
 import sys
 from pathlib import Path
@@ -74,7 +74,7 @@ BAD = {
 
 
 @pytest.mark.parametrize("what", BAD)
-def test_a_rule_fires_on(what, tmp_path):
+def test_a_bad_snippet_is_reported(what, tmp_path):
     path, text, expected = BAD[what]
     found = complaints(tmp_path, {path: text})
     assert any(expected in line for line in found), found
@@ -93,13 +93,13 @@ FORBIDDEN_INCLUDES = [
 
 
 @pytest.mark.parametrize("path, target, expected", FORBIDDEN_INCLUDES)
-def test_the_layers_forbid(path, target, expected, tmp_path):
+def test_an_include_that_violates_the_layers_is_reported(path, target, expected, tmp_path):
     include = f'#include "{target.removeprefix("apps/")}"\n'
     found = complaints(tmp_path, {path: GUARD + include, target: GUARD})
     assert any(line.startswith(f"{path}:2: ") and expected in line for line in found), found
 
 
-def test_the_second_source_with_a_costly_header_is_named(tmp_path):
+def test_the_second_source_with_a_costly_header_is_reported(tmp_path):
     found = complaints(tmp_path, {
         "apps/job/a.cc": "#include <toml++/toml.h>\n",
         "apps/job/b.cc": "#include <toml++/toml.h>\n",
@@ -109,7 +109,7 @@ def test_the_second_source_with_a_costly_header_is_named(tmp_path):
         "source file and give that a plain interface"]
 
 
-def test_an_exception_that_is_none_any_more_is_named(tmp_path, monkeypatch):
+def test_an_exception_that_is_no_longer_needed_is_reported(tmp_path, monkeypatch):
     monkeypatch.setattr(tidy, "EXCEPTIONS", {"apps/data/gone.cc": "a reason"})
     found = complaints(tmp_path, {"tests/tidy.py": ""})
     assert any("apps/data/gone.cc is no exception any more" in line for line in found)

@@ -30,7 +30,7 @@ TEST(CommandLine, Run_takes_flags_and_settings_up_to_the_program) {
   EXPECT_EQ(std::get<Stop>(parse({"run", "job.toml"})).status, 2);
 }
 
-TEST(CommandLine, The_remote_wrapper_leaves_its_command_alone) {
+TEST(CommandLine, The_remote_wrapper_does_not_parse_the_arguments_of_its_command) {
   const auto c = std::get<Command>(parse({"node", "--exec", "--", "./mine", "--help", "--"}));
   EXPECT_EQ(c.verb, Verb::remote_wrapper);
   EXPECT_EQ(c.launching.command, (Words{"./mine", "--help", "--"}));
@@ -46,7 +46,7 @@ TEST(CommandLine, A_running_job_is_named_by_its_file_its_name_or_its_folder) {
   EXPECT_EQ(std::get<Stop>(parse({"leave"})).status, 2);
 }
 
-TEST(CommandLine, A_training_run_is_understood_in_any_order) {
+TEST(CommandLine, The_arguments_of_train_may_come_in_any_order) {
   const auto parsed = parse({"train", "--quiet", "job.toml", "sync.scheme=ssp(3)", "--nodes", "4",
                              "train.epochs=2", "--out", "runs/x", "--workers", "2"});
   const Command& c = std::get<Command>(parsed);
@@ -59,8 +59,8 @@ TEST(CommandLine, A_training_run_is_understood_in_any_order) {
 }
 
 TEST(CommandLine, A_run_is_resumed_from_its_own_folder_or_from_another) {
-  const Command begun = std::get<Command>(parse({"train", "job.toml"}));
-  EXPECT_FALSE(begun.config.resume);
+  const Command fresh = std::get<Command>(parse({"train", "job.toml"}));
+  EXPECT_FALSE(fresh.config.resume);
   const Command own = std::get<Command>(parse({"train", "job.toml", "--resume"}));
   EXPECT_EQ(own.config.resume, "");
   const Command other = std::get<Command>(parse({"train", "--resume", "runs/x", "job.toml"}));
@@ -73,7 +73,7 @@ TEST(CommandLine, A_run_is_resumed_from_its_own_folder_or_from_another) {
   EXPECT_EQ(more.overrides, std::vector<std::string>{"train.epochs=9"});
 }
 
-TEST(CommandLine, A_search_for_settings_has_a_time) {
+TEST(CommandLine, Tune_has_a_time_limit_of_ten_minutes_unless_one_is_given) {
   const Command c = std::get<Command>(parse({"tune", "a.csv", "model.dim=8", "--time", "2h"}));
   EXPECT_EQ(c.verb, Verb::tune);
   EXPECT_EQ(c.tuning_time, seconds(7200));
@@ -86,14 +86,14 @@ TEST(CommandLine, Runs_are_listed_or_deleted) {
   EXPECT_EQ(c.listing.remove, (std::vector<std::string>{"a/1", "b/2"}));
 }
 
-TEST(CommandLine, Checkpoints_are_listed) {
+TEST(CommandLine, Inspect_takes_a_folder_and_the_fast_flag) {
   const Command c = std::get<Command>(parse({"inspect", "runs/x", "--fast"}));
   EXPECT_EQ(c.verb, Verb::inspect);
   EXPECT_EQ(c.inspecting.folder, "runs/x");
   EXPECT_TRUE(c.inspecting.fast);
 }
 
-TEST(CommandLine, A_data_set_is_named_or_all_are_listed) {
+TEST(CommandLine, Data_takes_an_optional_name_an_output_folder_and_a_seed) {
   const auto named = parse({"data", "wordnet", "--out", "x", "--seed", "3"});
   EXPECT_EQ(std::get<Command>(named).verb, Verb::data);
   EXPECT_EQ(std::get<Command>(named).data.name, "wordnet");
@@ -102,7 +102,7 @@ TEST(CommandLine, A_data_set_is_named_or_all_are_listed) {
   EXPECT_EQ(std::get<Command>(parse({"data"})).data.name, "");
 }
 
-TEST(CommandLine, The_simulated_world_has_flags) {
+TEST(CommandLine, Sim_has_flags_for_the_network_node_speeds_and_stalls) {
   const auto parsed = parse({"sim", "job.toml", "--latency", "1ms", "--bandwidth", "1Gbit",
                              "--slow-node", "3:6x", "--slow-node", "1:2", "--cost-per-example",
                              "0.5ns", "--stall-chance", "0.1", "--spread", "0.3"});
@@ -115,7 +115,7 @@ TEST(CommandLine, The_simulated_world_has_flags) {
   EXPECT_EQ(config.faults.stall_chance, 0.1);
 }
 
-TEST(CommandLine, Words_that_make_no_sense_end_with_status_2_and_a_hint) {
+TEST(CommandLine, Invalid_arguments_give_status_2_and_an_unknown_command_gets_a_hint) {
   for (const auto& words :
        std::vector<std::vector<const char*>>{{},
                                              {"trian"},
@@ -134,7 +134,7 @@ TEST(CommandLine, Words_that_make_no_sense_end_with_status_2_and_a_hint) {
             "options, data, export, predict, inspect, report, compare and runs\n");
 }
 
-TEST(CommandLine, Help_and_version_are_no_mistakes) {
+TEST(CommandLine, Help_and_version_are_not_errors) {
   EXPECT_EQ(std::get<Stop>(parse({"--help"})).status, 0);
   EXPECT_EQ(std::get<Stop>(parse({"--version"})).text.substr(0, 8), "hemiola ");
   const std::string help = std::get<Stop>(parse({"train", "--help"})).text;
@@ -142,7 +142,7 @@ TEST(CommandLine, Help_and_version_are_no_mistakes) {
   EXPECT_EQ(std::get<Stop>(parse({"--help"})).text.find("node "), std::string::npos);
 }
 
-TEST(CommandLine, A_value_with_a_wrong_unit_names_its_flag) {
+TEST(CommandLine, A_duration_without_a_unit_is_rejected) {
   EXPECT_THROW(parse({"sim", "a.toml", "--latency", "5"}), Error);
 }
 

@@ -18,10 +18,10 @@ std::string bytes_of(const std::vector<float>& values) {
 class Export : public testing::Test {
  protected:
   void SetUp() override {
-    Manifest about;
-    about.job = "job";
-    about.model = "word2vec";
-    save_model(folder.path("run/model"), about,
+    Manifest manifest;
+    manifest.job = "job";
+    manifest.model = "word2vec";
+    save_model(folder.path("run/model"), manifest,
                {{"input", {{1, -0.5f}, {0.1f, 1e-20f}, {3, 4}}, {"one", "new york", "a\"b,c"}, 1},
                 {"output", {{7}, {8}}, {}}},
                2);
@@ -29,15 +29,16 @@ class Export : public testing::Test {
 
   std::string exported(const std::string& format, const std::string& table = "",
                        const std::string& out = "") {
-    std::ostringstream said;
-    export_model({folder.path("run"), format, table, out.empty() ? out : folder.path(out)}, said);
-    return said.str();
+    std::ostringstream printed;
+    export_model({folder.path("run"), format, table, out.empty() ? out : folder.path(out)},
+                 printed);
+    return printed.str();
   }
 
   const test::TempFolder folder;
 };
 
-TEST_F(Export, Npy_has_a_file_for_each_table_and_names_beside) {
+TEST_F(Export, Npy_writes_a_file_per_table_and_a_file_of_row_names) {
   EXPECT_EQ(exported("npy"), folder.path("run/export/input.npy") + ": 3 x 2 floats, 152 B\n" +
                                  folder.path("run/export/input.names.txt") +
                                  ": 3 names, a line each, 19 B\n" +
@@ -48,17 +49,17 @@ TEST_F(Export, Npy_has_a_file_for_each_table_and_names_beside) {
   EXPECT_EQ(folder.read("run/export/output.npy"), npy_header(2, 1) + bytes_of({7, 8}));
 }
 
-TEST_F(Export, Csv_quotes_what_must_be_and_keeps_every_bit) {
+TEST_F(Export, Csv_quotes_names_where_needed_and_writes_floats_exactly) {
   exported("csv");
   EXPECT_EQ(folder.read("run/export/input.csv"),
             "name,v0,v1\none,1,-0.5\nnew york,0.1,1e-20\n\"a\"\"b,c\",3,4\n");
   EXPECT_EQ(folder.read("run/export/output.csv"), "row,v0\n0,7\n1,8\n");
 }
 
-TEST_F(Export, A_net_comes_with_the_scale_of_its_inputs) {
-  Manifest about;
-  about.model = "dense";
-  save_model(folder.path("run/model"), about,
+TEST_F(Export, A_dense_network_is_exported_with_the_mean_and_deviation_of_its_inputs) {
+  Manifest manifest;
+  manifest.model = "dense";
+  save_model(folder.path("run/model"), manifest,
              {{"output", {{1, 0}, {0, 1}, {0, 0}}, {"age", "a,b", "#2"}}}, 1,
              "2 2\nno\nyes\n41.5 12\n0.25 0.5\nform");
   EXPECT_TRUE(exported("npy").starts_with(folder.path("run/export/inputs.csv") +
@@ -68,20 +69,20 @@ TEST_F(Export, A_net_comes_with_the_scale_of_its_inputs) {
 }
 
 TEST_F(Export, The_bias_of_a_linear_model_includes_the_mean_of_the_labels) {
-  Manifest about;
-  about.model = "linear";
-  about.facts["mean"] = 100;
-  save_model(folder.path("run/model"), about, {{"weights", {{2}, {0.5f}}, {"age", "bias"}}}, 1);
+  Manifest manifest;
+  manifest.model = "linear";
+  manifest.facts["mean"] = 100;
+  save_model(folder.path("run/model"), manifest, {{"weights", {{2}, {0.5f}}, {"age", "bias"}}}, 1);
   exported("csv");
   EXPECT_EQ(folder.read("run/export/weights.csv"), "name,v0\nage,2\nbias,100.5\n");
   exported("safetensors");
   EXPECT_TRUE(folder.read("run/export/weights.safetensors").ends_with(bytes_of({2, 100.5f})));
 }
 
-TEST_F(Export, Tables_that_only_the_sampler_of_topics_needs_are_written_only_by_name) {
-  Manifest about;
-  about.model = "lda";
-  save_model(folder.path("run/model"), about,
+TEST_F(Export, The_sampler_state_of_lda_is_exported_only_if_its_table_is_named) {
+  Manifest manifest;
+  manifest.model = "lda";
+  save_model(folder.path("run/model"), manifest,
              {{"words", {{1}}, {}}, {"priors", {{2}}, {}}, {"tokens", {{3}}, {}}}, 1);
   exported("csv");
   EXPECT_TRUE(folder.has("run/export/words.csv") && folder.has("run/export/priors.csv"));
@@ -90,7 +91,7 @@ TEST_F(Export, Tables_that_only_the_sampler_of_topics_needs_are_written_only_by_
   EXPECT_TRUE(folder.has("run/export/tokens.csv"));
 }
 
-TEST_F(Export, The_formats_of_word2vec_take_the_first_table_and_have_no_blanks_in_words) {
+TEST_F(Export, Word2vec_formats_default_to_the_first_table_and_replace_spaces_in_names) {
   EXPECT_EQ(exported("word2vec"), folder.path("run/export/input.txt") +
                                       ": 3 x 2 floats, 44 B\n1 names have _ instead of blanks\n");
   EXPECT_EQ(folder.read("run/export/input.txt"),
@@ -111,14 +112,14 @@ TEST_F(Export, Safetensors_has_all_tables_in_one_file_in_order_of_their_rows) {
   const SafetensorsFile file(folder.path("run/export/model.safetensors"));
   ASSERT_EQ(file.tensors().size(), 2U);
   const auto data = file.data(file.tensor("input", DType::f32, 2));
-  const std::string wanted = bytes_of({1, -0.5f, 0.1f, 1e-20f, 3, 4});
-  ASSERT_EQ(data.size(), wanted.size());
-  EXPECT_EQ(std::memcmp(data.data(), wanted.data(), wanted.size()), 0);
+  const std::string expected = bytes_of({1, -0.5f, 0.1f, 1e-20f, 3, 4});
+  ASSERT_EQ(data.size(), expected.size());
+  EXPECT_EQ(std::memcmp(data.data(), expected.data(), expected.size()), 0);
   exported("safetensors", "output");
   EXPECT_EQ(SafetensorsFile(folder.path("run/export/output.safetensors")).tensors().size(), 1U);
 }
 
-TEST_F(Export, Out_names_a_file_or_where_there_are_several_a_folder) {
+TEST_F(Export, The_out_option_names_either_a_file_or_a_folder) {
   exported("csv", "output", "here/there.csv");
   EXPECT_TRUE(folder.has("here/there.csv"));
   exported("csv", "output", "here");
@@ -133,7 +134,7 @@ TEST_F(Export, Out_names_a_file_or_where_there_are_several_a_folder) {
   EXPECT_TRUE(folder.has("new/input.txt"));
 }
 
-TEST_F(Export, What_cannot_be_is_one_sentence) {
+TEST_F(Export, An_unknown_format_or_table_or_an_unusable_path_is_reported) {
   EXPECT_EQ(refusal_of([&] { exported("xlsx"); }),
             "--to knows npy, csv, word2vec, word2vec-binary and safetensors, not `xlsx`");
   EXPECT_EQ(

@@ -16,7 +16,7 @@ TEST(Flags, Durations_have_units) {
   EXPECT_THROW(parse_duration("nans", "--latency"), Error);
 }
 
-TEST(Flags, People_wait_for_seconds_to_hours) {
+TEST(Flags, Long_durations_are_in_seconds_minutes_or_hours) {
   EXPECT_EQ(parse_wait("30s", "--time"), seconds(30));
   EXPECT_EQ(parse_wait("1.5m", "--time"), seconds(90));
   EXPECT_EQ(parse_wait("2h", "--time"), seconds(7200));
@@ -34,7 +34,7 @@ TEST(Flags, Bandwidth_is_in_bits_or_bytes) {
   }
 }
 
-TEST(Flags, A_slow_node_is_a_number_and_a_factor) {
+TEST(Flags, Throw_takes_a_node_and_a_step_and_slow_node_takes_a_node_and_a_factor) {
   EXPECT_EQ(parse_throw("2:100", "--throw"), (std::pair<uint32_t, uint64_t>{2, 100}));
   for (const char* wrong : {"", "2", "2:", ":7", "2:0", "2:1x", "x:1"}) {
     EXPECT_THROW(parse_throw(wrong, "--throw"), Error) << wrong;

@@ -12,7 +12,7 @@ namespace {
 
 using test::TempFolder;
 
-TEST(Inspect, Every_checkpoint_is_reported_with_its_files_and_whether_it_is_whole) {
+TEST(Inspect, A_checkpoint_is_listed_with_its_files_and_whether_it_is_intact) {
   const TempFolder folder;
   CheckpointedJob job(folder.path("run/checkpoints"), 2);
   job.whole_epoch();
@@ -27,7 +27,7 @@ TEST(Inspect, Every_checkpoint_is_reported_with_its_files_and_whether_it_is_whol
   }
 }
 
-TEST(Inspect, What_is_wrong_is_said_and_the_newest_decides_how_it_ends) {
+TEST(Inspect, Damage_is_reported_and_the_newest_checkpoint_decides_the_exit_status) {
   const TempFolder folder;
   CheckpointedJob job(folder.path("c"), 1);
   job.whole_epoch();

@@ -19,11 +19,11 @@ class Predict : public testing::Test {
   void save(const std::string& kind, const std::vector<TestTable>& tables,
             std::map<std::string, double> facts = {},
             std::map<std::string, std::string> settings = {}) {
-    Manifest about;
-    about.model = kind;
-    about.facts = std::move(facts);
-    about.settings = std::move(settings);
-    save_model(folder.path("run/model"), about, tables, 2);
+    Manifest manifest;
+    manifest.model = kind;
+    manifest.facts = std::move(facts);
+    manifest.settings = std::move(settings);
+    save_model(folder.path("run/model"), manifest, tables, 2);
   }
   void save_words() {
     save("word2vec", {{"input",
@@ -31,21 +31,21 @@ class Predict : public testing::Test {
                        {"east", "nearly east", "north", "northeast", "west", "nowhere"}}});
   }
 
-  std::string asked(PredictOptions options, const std::string& input = "") {
+  std::string output_of(PredictOptions options, const std::string& input = "") {
     options.folder = folder.path("run");
     std::istringstream in(input);
-    std::ostringstream out, told;
-    status = predict(options, in, out, told);
-    wrong = told.str();
+    std::ostringstream out, err;
+    status = predict(options, in, out, err);
+    error_output = err.str();
     return out.str();
   }
-  std::string refused(const PredictOptions& options) {
-    return refusal_of([&] { asked(options); });
+  std::string rejection_of(const PredictOptions& options) {
+    return refusal_of([&] { output_of(options); });
   }
   // The name and score of each answer.
   std::vector<std::pair<std::string, double>> answers(PredictOptions options) {
     options.json = true;
-    const std::string text = asked(options);
+    const std::string text = output_of(options);
     std::vector<std::pair<std::string, double>> found;
     const Json json = parse_json(text, "answers");
     for (const Json& a : *json.find("answers")->array()) {
@@ -56,16 +56,16 @@ class Predict : public testing::Test {
 
   const test::TempFolder folder;
   int status = 0;
-  std::string wrong;
+  std::string error_output;
 };
 
-TEST_F(Predict, The_nearest_rows_are_those_of_the_smallest_angle) {
+TEST_F(Predict, The_nearest_rows_are_ranked_by_cosine_similarity) {
   save_words();
   EXPECT_EQ(
-      asked({.near = "east", .top = 3}),
+      output_of({.near = "east", .top = 3}),
       "    cosine  name\n    0.9950  nearly east\n    0.7071  northeast\n    0.0000  north\n");
   const auto all = answers({.near = "east"});
-  ASSERT_EQ(all.size(), 5U);  // without itself
+  ASSERT_EQ(all.size(), 5U);  // all rows except "east" itself
   EXPECT_EQ(all[4], (std::pair<std::string, double>("west", -1)));
   EXPECT_EQ(answers({.near = "nowhere"})[0].second, 0);
 }
@@ -80,34 +80,34 @@ TEST_F(Predict, An_analogy_leaves_out_its_own_words) {
   const double length = std::hypot(root - 1, 1 + root);
   EXPECT_NEAR(found[0].second, (1 - root) / length, 1e-6);
   EXPECT_EQ(answers({.analogy = "nearly east\teast\tnorth"}).size(), 3U);
-  EXPECT_EQ(refused({.analogy = "east north"}),
+  EXPECT_EQ(rejection_of({.analogy = "east north"}),
             "an analogy is three names, such as \"man king woman\" (separated by tabs if names "
             "have blanks), but there are 2 in \"east north\"");
 }
 
-TEST_F(Predict, Answers_as_JSON_name_what_was_asked_and_what_the_score_is) {
+TEST_F(Predict, JSON_output_includes_the_query_and_the_name_of_the_score) {
   save_words();
-  EXPECT_EQ(asked({.near = "north", .top = 1, .json = true}),
+  EXPECT_EQ(output_of({.near = "north", .top = 1, .json = true}),
             "{\n  \"near\": \"north\",\n  \"answers\": [\n    {\"name\": \"northeast\", "
             "\"cosine\": 0.70710677}\n  ]\n}\n");
 }
 
-TEST_F(Predict, Lines_of_the_input_ask_one_after_the_other) {
+TEST_F(Predict, Each_input_line_is_a_query_and_a_bad_line_does_not_stop_the_rest) {
   save_words();
-  EXPECT_EQ(asked({.near = "-", .top = 1}, "east\n\nnearly east\r\n"),
+  EXPECT_EQ(output_of({.near = "-", .top = 1}, "east\n\nnearly east\r\n"),
             "east\n    0.9950  nearly east\nnearly east\n    0.9950  east\n");
   EXPECT_EQ(status, 0);
-  EXPECT_EQ(asked({.near = "-", .top = 1, .json = true}, "east\nup\nnorth"),
+  EXPECT_EQ(output_of({.near = "-", .top = 1, .json = true}, "east\nup\nnorth"),
             "{\"near\": \"east\", \"answers\": [{\"name\": \"nearly east\", \"cosine\": "
             "0.9950372}]}\n"
             "{\"line\": \"up\", \"error\": \"no row of table `input` is called `up`\"}\n"
             "{\"near\": \"north\", \"answers\": [{\"name\": \"northeast\", \"cosine\": "
             "0.70710677}]}\n");
   EXPECT_EQ(status, 1);
-  EXPECT_EQ(wrong, "hemiola: line 2: no row of table `input` is called `up`\n");
+  EXPECT_EQ(error_output, "hemiola: line 2: no row of table `input` is called `up`\n");
 }
 
-TEST_F(Predict, Ratings_are_mean_biases_and_product) {
+TEST_F(Predict, A_rating_is_the_sum_of_the_mean_the_biases_and_the_dot_product) {
   save("mf", {{"factors", {{1, 2, 0.5f}, {0, 1, 0}, {3, 1, -1}, {0, 0, 0.25f}, {9, 9, 9}}, {}, 1}},
        {{"users", 2}, {"items", 3}, {"factors", 2}, {"biases", 1}, {"mean", 3}});
   const auto one = answers({.user = "0", .item = "0"});
@@ -122,12 +122,12 @@ TEST_F(Predict, Ratings_are_mean_biases_and_product) {
   ASSERT_EQ(near.size(), 2U);
   EXPECT_EQ(near[0].first, "item 2");
   EXPECT_NEAR(near[0].second, 36 / (std::sqrt(10) * std::sqrt(162)), 1e-6);
-  EXPECT_EQ(asked({.user = "-", .item = "-", .json = true}, "0\t0\n1 1\n"),
+  EXPECT_EQ(output_of({.user = "-", .item = "-", .json = true}, "0\t0\n1 1\n"),
             "{\"user\": \"0\", \"item\": \"0\", \"answers\": [{\"name\": \"item 0\", \"rating\": "
             "7.5}]}\n{\"user\": \"1\", \"item\": \"1\", \"answers\": [{\"name\": \"item 1\", "
             "\"rating\": 3.25}]}\n");
-  asked({.user = "-", .item = "-"}, "0\n0\t0\t0\n");
-  EXPECT_EQ(wrong,
+  output_of({.user = "-", .item = "-"}, "0\n0\t0\t0\n");
+  EXPECT_EQ(error_output,
             "hemiola: line 1: expected user and item, separated by a tab, found `0`\n"
             "hemiola: line 2: expected user and item, separated by a tab, found `0 0 0`\n");
 }
@@ -144,18 +144,19 @@ TEST_F(Predict, Users_and_items_are_asked_for_by_their_ids) {
   EXPECT_EQ(best[1], (std::pair<std::string, double>("item 7", 7)));
   EXPECT_EQ(answers({.user = "7", .item = "dune"})[0].second, 4);
   EXPECT_EQ(answers({.near = "dune"})[0].first, "item 7");
-  EXPECT_EQ(refused({.user = "anne"}), "no user anne in the training data; near it are `user ann`");
+  EXPECT_EQ(rejection_of({.user = "anne"}),
+            "no user anne in the training data; near it are `user ann`");
 }
 
-TEST_F(Predict, A_file_is_scored_to_the_output_and_its_quality_is_reported_beside_it) {
+TEST_F(Predict, Predictions_for_a_file_go_to_stdout_and_their_quality_to_stderr) {
   save("mf", {{"factors", {{1}, {0}, {3}}, {}}},
        {{"users", 2}, {"items", 1}, {"factors", 1}, {"biases", 0}, {"mean", 3}});
   const std::string file = folder.write("new.csv", "0,0,5\n1,0,3\n1,7,3\n");
-  EXPECT_EQ(asked({.input = file}), "6\n3\n3\n");
+  EXPECT_EQ(output_of({.input = file}), "6\n3\n3\n");
   EXPECT_EQ(status, 0);
-  EXPECT_EQ(wrong, "3 ratings of " + file +
-                       ":  rmse 0.57735\nthe baseline prediction for 1 line of " + file +
-                       "; the first: no item 7 in the training data\n");
+  EXPECT_EQ(error_output, "3 ratings of " + file +
+                              ":  rmse 0.57735\nthe baseline prediction for 1 line of " + file +
+                              "; the first: no item 7 in the training data\n");
 }
 
 // ---- links: each scorer against its formula ------------------------------------------------
@@ -174,18 +175,19 @@ double formula(const std::string& scorer, int norm, const Row& h, const Row& r, 
   }
   if (scorer == "rotate") {
     for (size_t i = 0; i < half; ++i) {
-      const double gap = std::abs(at(h, i) * std::polar(1.0, static_cast<double>(r[i])) - at(t, i));
-      sum += gap, squares += gap * gap;
+      const double difference =
+          std::abs(at(h, i) * std::polar(1.0, static_cast<double>(r[i])) - at(t, i));
+      sum += difference, squares += difference * difference;
     }
     return norm == 1 ? -sum : -std::sqrt(squares);
   }
   for (size_t i = 0; i < h.size(); ++i) {
-    const double gap = scorer == "transe" ? h[i] + r[i] - t[i] : 0;
+    const double difference = scorer == "transe" ? h[i] + r[i] - t[i] : 0;
     if (scorer == "distmult") sum += static_cast<double>(h[i]) * r[i] * t[i];
     for (size_t j = 0; scorer == "rescal" && j < h.size(); ++j) {
       sum += static_cast<double>(h[i]) * r[i * h.size() + j] * t[j];
     }
-    squares += gap * gap, sum -= scorer == "transe" ? std::fabs(gap) : 0;
+    squares += difference * difference, sum -= scorer == "transe" ? std::fabs(difference) : 0;
   }
   return scorer == "transe" && norm == 2 ? -std::sqrt(squares) : sum;
 }
@@ -255,7 +257,7 @@ TEST_F(PredictLinks, Every_scorer_ranks_by_its_formula) {
   }
 }
 
-TEST_F(PredictLinks, Facts_that_are_known_are_left_out_when_asked_for) {
+TEST_F(PredictLinks, Known_facts_are_left_out_on_request) {
   save_links("complex", 1, true);
   folder.write("known.txt", "e4\tr1\te2\ne4\tr1\te7\ne3\tr1\te4\nstranger\tr1\te4\ne4\tr9\te1\n");
   const auto names = [&](PredictOptions options) {
@@ -272,23 +274,24 @@ TEST_F(PredictLinks, Facts_that_are_known_are_left_out_when_asked_for) {
   EXPECT_EQ(names({.head = "e4", .relation = "r2"}).size(), kEntities);
   PredictOptions without{.head = "e4", .relation = "r1"};
   without.only_new = true;
-  EXPECT_EQ(refused(without), "--new needs the known facts, but the model in " +
-                                  folder.path("run/model") +
-                                  " was saved without them; name a file with --facts");
+  EXPECT_EQ(rejection_of(without), "--new needs the known facts, but the model in " +
+                                       folder.path("run/model") +
+                                       " was saved without them; name a file with --facts");
   without.only_new = false;
   without.facts = "x";
-  EXPECT_EQ(refused(without), "--facts needs --new or --input too");
+  EXPECT_EQ(rejection_of(without), "--facts needs --new or --input too");
   PredictOptions near{.near = "e4"};
   near.only_new = true;
-  EXPECT_EQ(refused(near), "--new goes with --head, --relation and --tail only");
+  EXPECT_EQ(rejection_of(near), "--new goes with --head, --relation and --tail only");
 }
 
-TEST_F(PredictLinks, A_name_that_is_not_there_is_reported) {
+TEST_F(PredictLinks, An_unknown_name_or_an_inverse_relation_is_reported) {
   save_links("distmult", 1, true);
-  EXPECT_EQ(refused({.head = "e44", .relation = "r1"}),
+  EXPECT_EQ(rejection_of({.head = "e44", .relation = "r1"}),
             "no row of table `entities` is called `e44`; near it are `e4`");
-  EXPECT_EQ(refused({.head = "e4", .relation = "x"}), "no row of table `relations` is called `x`");
-  EXPECT_EQ(refused({.head = "e4", .relation = "#4"}),
+  EXPECT_EQ(rejection_of({.head = "e4", .relation = "x"}),
+            "no row of table `relations` is called `x`");
+  EXPECT_EQ(rejection_of({.head = "e4", .relation = "#4"}),
             "`#4` is the inverse of a relation, which the model uses for questions about heads; "
             "name the relation itself");
 }
@@ -297,56 +300,61 @@ TEST_F(PredictLinks, A_manifest_that_does_not_fit_its_tables_is_reported) {
   save_links("distmult", 1, false);
   const std::string path = folder.path("run/model/manifest.json");
   const std::string good = first_version(folder.read("run/model/manifest.json"));
-  const auto with = [&](const std::string& from, const std::string& to) {
+  const auto error_after_replacing = [&](const std::string& from, const std::string& to) {
     std::string text = good;
     text.replace(text.find(from), from.size(), to);
     folder.write("run/model/manifest.json", text);
-    return refused({.head = "e4", .relation = "r1"});
+    return rejection_of({.head = "e4", .relation = "r1"});
   };
-  const std::string begin = path + " contradicts itself: ";
-  EXPECT_EQ(with("\"distmult\"", "\"tucker\""), begin + "model.scorer is `tucker`");
-  EXPECT_EQ(with("model.scorer", "model.other"), begin + "`model.scorer` is missing");
-  EXPECT_EQ(with("\"6\"", "\"six\""), begin + "model.dim is `six`");
-  EXPECT_EQ(with("\"6\"", "\"7\""),
-            begin + "its tables are not of the sizes that model.scorer and model.dim ask for");
-  EXPECT_EQ(with("\"relations\"", "\"others\""), "there is no table `relations` in " +
-                                                     folder.path("run/model") +
-                                                     "; its tables are `entities`, `others`");
+  const std::string prefix = path + " contradicts itself: ";
+  EXPECT_EQ(error_after_replacing("\"distmult\"", "\"tucker\""),
+            prefix + "model.scorer is `tucker`");
+  EXPECT_EQ(error_after_replacing("model.scorer", "model.other"),
+            prefix + "`model.scorer` is missing");
+  EXPECT_EQ(error_after_replacing("\"6\"", "\"six\""), prefix + "model.dim is `six`");
+  EXPECT_EQ(error_after_replacing("\"6\"", "\"7\""),
+            prefix + "its tables are not of the sizes that model.scorer and model.dim ask for");
+  EXPECT_EQ(error_after_replacing("\"relations\"", "\"others\""),
+            "there is no table `relations` in " + folder.path("run/model") +
+                "; its tables are `entities`, `others`");
 }
 
-TEST_F(Predict, Questions_that_make_no_sense_are_reported) {
+TEST_F(Predict, Invalid_combinations_of_options_and_models_are_reported) {
   save_words();
-  EXPECT_EQ(refused({}).substr(0, 40), "say what to predict: --near NAME, --anal");
-  EXPECT_EQ(refused({.near = "east", .analogy = "a b c"}),
+  EXPECT_EQ(rejection_of({}).substr(0, 40), "say what to predict: --near NAME, --anal");
+  EXPECT_EQ(rejection_of({.near = "east", .analogy = "a b c"}),
             "ask one question at a time: --near, --analogy, the end of a fact, a rating, --topic "
             "or --input");
-  EXPECT_EQ(refused({.near = "east", .input = "x"}).substr(0, 26), "ask one question at a time");
-  EXPECT_EQ(refused({.input = "x"}), "--input needs a model that scores examples, but " +
-                                         folder.path("run/model") + " holds one of kind word2vec");
-  EXPECT_EQ(refused({.head = "east", .relation = "r"}),
+  EXPECT_EQ(rejection_of({.near = "east", .input = "x"}).substr(0, 26),
+            "ask one question at a time");
+  EXPECT_EQ(rejection_of({.input = "x"}), "--input needs a model that scores examples, but " +
+                                              folder.path("run/model") +
+                                              " holds one of kind word2vec");
+  EXPECT_EQ(rejection_of({.head = "east", .relation = "r"}),
             "--head, --relation and --tail need a model of kind kge, but " +
                 folder.path("run/model") + " holds one of kind word2vec");
-  EXPECT_EQ(refused({.user = "1"}), "--user and --item need a model of users and items, but " +
-                                        folder.path("run/model") + " holds one of kind word2vec");
-  EXPECT_EQ(refused({.table = "output", .near = "east"}).substr(0, 26),
+  EXPECT_EQ(rejection_of({.user = "1"}), "--user and --item need a model of users and items, but " +
+                                             folder.path("run/model") +
+                                             " holds one of kind word2vec");
+  EXPECT_EQ(rejection_of({.table = "output", .near = "east"}).substr(0, 26),
             "there is no table `output`");
   save("kge", {{"entities", {{1, 2}}, {"a"}}});
-  EXPECT_EQ(refused({.relation = "r"}), "--relation needs --head or --tail too");
-  EXPECT_EQ(refused({.head = "a"}), "--head and --tail need --relation too");
-  EXPECT_EQ(refused({.head = "a", .relation = "r", .tail = "a"}),
+  EXPECT_EQ(rejection_of({.relation = "r"}), "--relation needs --head or --tail too");
+  EXPECT_EQ(rejection_of({.head = "a"}), "--head and --tail need --relation too");
+  EXPECT_EQ(rejection_of({.head = "a", .relation = "r", .tail = "a"}),
             "leave out one of --head and --tail: it is what is predicted");
-  EXPECT_EQ(refused({.table = "entities", .head = "a", .relation = "r"}),
+  EXPECT_EQ(rejection_of({.table = "entities", .head = "a", .relation = "r"}),
             "--table goes with --near and --analogy only");
   save("mf", {{"factors", {{1, 2}}, {}}});
-  EXPECT_EQ(refused({.item = "1"}), "--item needs --user too");
-  EXPECT_EQ(refused({.user = "1"}), folder.path("run/model/manifest.json") +
-                                        " contradicts itself: the fact `mean` is missing");
+  EXPECT_EQ(rejection_of({.item = "1"}), "--item needs --user too");
+  EXPECT_EQ(rejection_of({.user = "1"}), folder.path("run/model/manifest.json") +
+                                             " contradicts itself: the fact `mean` is missing");
   save("linear", {{"weights", {{1}, {2}}, {}}});
-  EXPECT_EQ(refused({.near = "1"}),
+  EXPECT_EQ(rejection_of({.near = "1"}),
             "rows of table `weights` are single numbers, which have no directions to compare; "
             "choose another table with --table");
   save("dense", {{"features", {{1, 2}, {3, 4}}, {}}});
-  EXPECT_EQ(refused({.near = "1"}),
+  EXPECT_EQ(rejection_of({.near = "1"}),
             folder.path("run/model") +
                 " holds a model of kind dense, whose rows are weights of its layers: it answers "
                 "no questions, but --input gives the classes of a file of examples");

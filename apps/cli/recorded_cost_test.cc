@@ -20,15 +20,15 @@ void add_run(const std::string& runs, const Job& job, double ns_per_example, boo
   std::ofstream(folder.path() + "/record.json") << to_text(record::to_json(run));
 }
 
-TEST(RecordedCost, It_comes_from_the_newest_real_run_of_the_same_kind) {
+TEST(RecordedCost, The_cost_comes_from_the_newest_real_run_of_a_similar_job) {
   const test::TempFolder folder;
   const std::string runs = folder.path("job");
-  const Job job = make_job({}), on_two = make_job({"cluster.nodes=2"});
+  const Job job = make_job({}), two_node_job = make_job({"cluster.nodes=2"});
   EXPECT_FALSE(recorded_cost(job, runs));
   add_run(runs, job, 30, false);
   add_run(runs, make_job({"train.epochs=77"}), 40, false);
   add_run(runs, job, 50, true);
-  add_run(runs, on_two, 90, false);
+  add_run(runs, two_node_job, 90, false);
   add_run(runs, job, 60, false);
   folder.write("job/5/record.json", "{");
 

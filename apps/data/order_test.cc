@@ -5,7 +5,7 @@
 namespace hemiola {
 namespace {
 
-TEST(OrderTest, The_most_used_come_first_and_the_untrained_last) {
+TEST(OrderTest, Names_are_ordered_by_training_frequency_and_unused_names_are_dropped) {
   Dictionary names;
   for (const char* name : {"rare", "unused", "tested", "common", "also rare"}) names.add(name);
   BigArray<uint32_t> train{0, 3, 3}, more{3, 4}, test{2, 0};

@@ -31,7 +31,7 @@ TEST(Catalogue, The_short_help_has_one_line_for_each_common_setting) {
   EXPECT_EQ(settings_help("mf", false).find("regroup_every"), std::string::npos);
 }
 
-TEST(Catalogue, A_model_has_a_setting_once) {
+TEST(Catalogue, No_model_declares_a_setting_twice) {
   for (const std::string& model : model_names()) {
     std::set<std::string> keys;
     for (const KnownSetting& known : known_settings()) {

@@ -15,13 +15,13 @@ class FileJobTest : public testing::Test {
   FileJob job_for(const std::string& text, const std::vector<std::string>& overrides = {}) {
     return job_for_file(folder_.write("a b.csv", text), overrides);
   }
-  std::string refused(const std::string& text, const std::vector<std::string>& overrides = {}) {
+  std::string job_error(const std::string& text, const std::vector<std::string>& overrides = {}) {
     try {
       make_job(job_for(text, overrides).text);
     } catch (const Error& e) {
-      std::string what = e.what();
-      const size_t at = what.find(path_);
-      return at == what.npos ? what : what.replace(at, path_.size(), "FILE");
+      std::string message = e.what();
+      const size_t at = message.find(path_);
+      return at == message.npos ? message : message.replace(at, path_.size(), "FILE");
     }
     return "";
   }
@@ -31,7 +31,7 @@ class FileJobTest : public testing::Test {
   const std::string ratings_ = "isbn,user_id,stars\n034545104X,ann lee,5\n";
 };
 
-TEST_F(FileJobTest, What_a_file_holds_chooses_model_and_settings) {
+TEST_F(FileJobTest, The_contents_of_a_file_determine_the_model_and_its_settings) {
   const FileJob ratings = job_for(ratings_);
   EXPECT_EQ(ratings.said, path_ + " holds ratings: user_id, isbn, stars\n");
   EXPECT_EQ(ratings.example_predict_options, "--user 'ann lee'");
@@ -61,43 +61,43 @@ TEST_F(FileJobTest, What_a_file_holds_chooses_model_and_settings) {
   EXPECT_EQ(make_job(job_for("a,b\n1.5,2\n2.5,4\n3.5,6\n").text).engine.text("model.loss"),
             "squared");
   const std::string fish = "1.5,7,a\n2.5,8,b\n4.5,9,c\n";
-  const Job kinds = make_job(job_for("size,weight,kind\n" + fish + fish).text);
-  EXPECT_EQ(kinds.model_name, "dense");
-  EXPECT_EQ(kinds.engine.text("train.optimizer"), "adam");
+  const Job multiclass = make_job(job_for("size,weight,kind\n" + fish + fish).text);
+  EXPECT_EQ(multiclass.model_name, "dense");
+  EXPECT_EQ(multiclass.engine.text("train.optimizer"), "adam");
   const Job text = make_job(job_for("What is this, if it is no text at all?\nIt is one.\n").text);
   EXPECT_EQ(text.model_name, "word2vec");
   EXPECT_EQ(text.engine.text("data.words"), "plain");
 }
 
-TEST_F(FileJobTest, Overrides_count_and_say_how_to_read) {
+TEST_F(FileJobTest, Overrides_are_applied_and_can_change_how_the_file_is_read) {
   EXPECT_EQ(make_job(job_for(ratings_, {"model.dim=4"}).text).engine.text("model.dim"), "4");
   const std::string numbers = "1 2 3\n4 5 6\n";
   EXPECT_EQ(job_for(numbers).said,
             path_ + " holds ratings: user, item, rating; data.kind=triples reads it otherwise\n");
-  for (const char* asked : {"data.kind=triples", "model.kind=kge", "data.columns.tail=2"}) {
-    EXPECT_EQ(make_job(job_for(numbers, {asked}).text).model_name, "kge") << asked;
+  for (const char* setting : {"data.kind=triples", "model.kind=kge", "data.columns.tail=2"}) {
+    EXPECT_EQ(make_job(job_for(numbers, {setting}).text).model_name, "kge") << setting;
   }
 }
 
-TEST_F(FileJobTest, A_run_that_continues_keeps_what_was_guessed_but_not_what_is_named) {
+TEST_F(FileJobTest, A_resumed_run_keeps_inferred_settings_unless_they_are_overridden) {
   const std::string run = folder_.write("job.toml", "[model]\nkind = \"mf\"\ndim = 9\n");
   FileJob job = job_for(ratings_);
   EXPECT_NE(make_job(job.text).engine.text("model.dim"), "9");
   keep_guesses(run, job.text);
   EXPECT_EQ(make_job(job.text).engine.text("model.dim"), "9");
-  FileJob named = job_for(ratings_, {"model.dim=16"});
-  keep_guesses(run, named.text);
-  EXPECT_EQ(make_job(named.text).engine.text("model.dim"), "16");
+  FileJob overridden = job_for(ratings_, {"model.dim=16"});
+  keep_guesses(run, overridden.text);
+  EXPECT_EQ(make_job(overridden.text).engine.text("model.dim"), "16");
 }
 
-TEST_F(FileJobTest, Clicks_and_ratings_can_be_asked_for) {
+TEST_F(FileJobTest, Settings_can_force_a_file_to_be_read_as_clicks_or_as_ratings) {
   const std::string plays = "user_id,item_id,plays\nann,dune,2500\nbob,it,3\n";
   EXPECT_EQ(job_for(plays).said,
             path_ +
                 " holds clicks: user_id, item_id; plays does not look like ratings, "
                 "data.columns.rating=plays reads it as ratings\n");
-  const auto model = [&](const std::string& text, const std::vector<std::string>& asked) {
-    return make_job(job_for(text, asked).text).model_name;
+  const auto model = [&](const std::string& text, const std::vector<std::string>& overrides) {
+    return make_job(job_for(text, overrides).text).model_name;
   };
   EXPECT_EQ(model(plays, {}), "ranking");
   EXPECT_EQ(model(plays, {"data.columns.rating=plays"}), "mf");
@@ -107,33 +107,33 @@ TEST_F(FileJobTest, Clicks_and_ratings_can_be_asked_for) {
 
   const std::string log = "when,who,what,event\n2024-01-01,ann,dune,view\n2024-01-02,bob,it,buy\n";
   EXPECT_EQ(model(log, {"data.columns.user=who", "data.columns.item=what"}), "ranking");
-  const std::vector<std::string> turned = {"data.columns.user=2", "data.columns.item=1"};
-  const Job job = make_job(job_for("dune,ann,5\nit,bob,4\n", turned).text);
+  const std::vector<std::string> swapped = {"data.columns.user=2", "data.columns.item=1"};
+  const Job job = make_job(job_for("dune,ann,5\nit,bob,4\n", swapped).text);
   EXPECT_EQ(job.model_name, "mf");
   EXPECT_EQ(job.data.columns.at("rating").text, "3");
 }
 
-TEST_F(FileJobTest, Columns_that_no_reader_would_find_are_named) {
+TEST_F(FileJobTest, Columns_detected_in_unusual_positions_are_stored_in_the_settings) {
   const Job job =
       make_job(job_for("1997-09-20 03:05:10,ann,dune\n1997-09-20 03:06:10,bob,it\n").text);
   EXPECT_EQ(job.model_name, "ranking");
   EXPECT_EQ(job.data.columns, (ColumnNames{{"user", {"2"}}, {"item", {"3"}}}));
 }
 
-TEST_F(FileJobTest, It_is_said_which_columns_are_taken) {
+TEST_F(FileJobTest, The_description_reports_which_columns_are_used) {
   EXPECT_EQ(
       job_for("1997-09-20 03:05:10,ann,dune\n1997-09-20 03:06:10,bob,it\n").said,
       path_ + " holds clicks: user in column 2, item in column 3; data.columns names others\n");
 }
 
-TEST_F(FileJobTest, What_nothing_learns_from_is_refused_with_what_it_is) {
-  EXPECT_EQ(refused("3430\n6906\n353160\n"),
+TEST_F(FileJobTest, A_file_that_no_model_can_train_on_is_rejected_with_the_reason) {
+  EXPECT_EQ(job_error("3430\n6906\n353160\n"),
             "FILE holds neither ratings, triples, a table, libsvm nor text, as far as its first "
             "lines tell; if it does, say so with data.kind and data.columns");
-  EXPECT_EQ(refused("a,b,c,d,e,f\n1,2,3,4,5,x\n1,2,3,4,5,y\n1,2,3,4,5,z\n"),
+  EXPECT_EQ(job_error("a,b,c,d,e,f\n1,2,3,4,5,x\n1,2,3,4,5,y\n1,2,3,4,5,z\n"),
             "no column of FILE looks like a label; a label is a number or one of up to 256 words; "
             "name it with data.columns.label");
-  EXPECT_EQ(refused(ratings_, {"data.kind=images"}).substr(0, 33),
+  EXPECT_EQ(job_error(ratings_, {"data.kind=images"}).substr(0, 33),
             "data.kind=images needs a job file");
 }
 
@@ -151,7 +151,7 @@ TEST_F(FileJobTest, The_job_file_that_is_written_makes_the_same_job) {
   EXPECT_TRUE(again.data.test.ends_with("/x.csv") && again.data.test.starts_with("/"));
 }
 
-TEST_F(FileJobTest, A_job_file_is_known_by_its_name_or_its_first_line) {
+TEST_F(FileJobTest, A_job_file_is_recognised_by_its_name_or_its_first_line) {
   EXPECT_TRUE(is_job_file("missing.toml"));
   EXPECT_TRUE(is_job_file(folder_.write("job", "# mine\n\n[data]\ntrain = 1\n")));
   EXPECT_FALSE(is_job_file(folder_.write("data", "# mine\n1 2 3\n")));

@@ -15,12 +15,12 @@ TEST(Job, The_defaults_make_a_job) {
   EXPECT_EQ(job.engine.text("data.examples"), "1000000");
 }
 
-TEST(Job, A_span_between_checkpoints_is_read_before_the_run_begins) {
+TEST(Job, The_checkpoint_interval_is_validated_before_the_run_begins) {
   EXPECT_EQ(made({"checkpoint.every=3 epochs"}).engine.text("checkpoint.every"), "3 epochs");
   EXPECT_NE(error_of({"checkpoint.every=often"}).find("\"10 min\""), std::string::npos);
 }
 
-TEST(Job, Model_and_data_must_go_together) {
+TEST(Job, The_model_must_match_the_kind_of_data) {
   EXPECT_EQ(error_of({"model.kind=linear"}), "");
   EXPECT_EQ(error_of({"model.kind=linear", "data.generator=ratings"}),
             "model.kind = \"linear\" learns from sparse examples, but data.generator is "
@@ -52,7 +52,7 @@ TEST(Job, Softmax_is_a_loss_of_linear_and_its_old_name_keeps_its_defaults) {
   EXPECT_NE(error_of({"model.kind=linear", "data.train=x", "model.c=2"}), "");
 }
 
-TEST(Job, Words_of_other_models_are_refused) {
+TEST(Job, Values_that_are_only_valid_for_other_models_are_rejected) {
   EXPECT_EQ(error_of({"model.kind=linear", "model.loss=bpr"}),
             "`model.loss` in the command line is the text \"bpr\", but must be \"logistic\", "
             "\"squared\" or \"softmax\"");
@@ -60,7 +60,7 @@ TEST(Job, Words_of_other_models_are_refused) {
   EXPECT_NE(error_of({"model.kind=word2vec", "data.train=x", "model.sharing=shared"}), "");
 }
 
-TEST(Job, What_the_model_or_the_scheme_cannot_honour_is_refused) {
+TEST(Job, A_setting_that_the_model_optimizer_or_scheme_does_not_support_is_rejected) {
   EXPECT_EQ(error_of({"model.kind=dense", "model.n3=0.5"}),
             "`model.n3` in the command line is only for model.kind = \"kge\", but that is "
             "\"dense\"; leave it out");
@@ -76,7 +76,7 @@ TEST(Job, What_the_model_or_the_scheme_cannot_honour_is_refused) {
   EXPECT_EQ(error_of({"model.kind=dense", "model.margin=9", "train.learning_rate=auto"}), "");
 }
 
-TEST(Job, What_the_command_line_chooses_outdates_settings_of_the_job_file) {
+TEST(Job, Job_file_settings_that_the_command_line_makes_irrelevant_are_ignored) {
   JobText text = parse_job("[data]\nusers = 50\n", "a.toml");
   text.set("data.train=x");
   EXPECT_EQ(make_job(text).engine.text("data.kind"), "ratings");
@@ -88,7 +88,7 @@ TEST(Job, What_the_command_line_chooses_outdates_settings_of_the_job_file) {
   EXPECT_EQ(make_job(text).engine.text("model.dim"), "");
 }
 
-TEST(Job, Vectors_have_the_defaults_of_their_model) {
+TEST(Job, Kge_and_word2vec_each_have_their_own_defaults) {
   const Job kge = made({"model.kind=kge", "data.kind=triples", "data.train=x", "data.valid=y"});
   EXPECT_EQ(kge.engine.text("model.loss"), "softmax");
   EXPECT_EQ(kge.engine.text("model.sharing"), "shared");
@@ -99,18 +99,18 @@ TEST(Job, Vectors_have_the_defaults_of_their_model) {
   EXPECT_EQ(words.engine.text("model.sharing"), "own");
 }
 
-TEST(Job, What_is_measured_needs_its_file) {
+TEST(Job, Evaluation_needs_a_file_or_held_out_data) {
   EXPECT_EQ(error_of({"model.kind=kge", "data.kind=triples", "data.train=x", "data.valid=y",
                       "train.evaluate_on=both", "data.hold_out=0"}),
             "train.evaluate_on = \"both\" needs `data.test`, which is missing");
-  const Job held = made({"model.kind=kge", "data.kind=triples", "data.train=x"});
-  EXPECT_EQ(held.engine.text("train.evaluate_on"), "test");
-  EXPECT_EQ(held.engine.text("data.hold_out"), "0.1");
+  const Job held_out = made({"model.kind=kge", "data.kind=triples", "data.train=x"});
+  EXPECT_EQ(held_out.engine.text("train.evaluate_on"), "test");
+  EXPECT_EQ(held_out.engine.text("data.hold_out"), "0.1");
   const Job none = made({"model.kind=kge", "data.kind=triples", "data.train=x", "data.hold_out=0"});
   EXPECT_EQ(none.engine.text("train.evaluate_on"), "none");
 }
 
-TEST(Job, A_file_that_is_not_named_is_asked_for) {
+TEST(Job, A_missing_training_file_setting_is_reported) {
   EXPECT_EQ(error_of({"data.kind=ratings"}),
             "`data.train` is missing: data.kind is \"ratings\", so it names the file to train on");
   EXPECT_NE(error_of({"data.kind=ratings", "data.train=x", "data.fold_column=4"}), "");
@@ -127,14 +127,14 @@ std::string error_in_file(const std::string& key, const Written& value) {
   return "";
 }
 
-TEST(Job, An_unknown_key_names_the_nearest_known_one_and_its_place) {
+TEST(Job, An_unknown_key_is_reported_with_its_location_and_the_most_similar_key) {
   EXPECT_EQ(error_in_file("sync.schem", "bsp"),
             "unknown key `sync.schem` in job.toml:12: did you mean `sync.scheme`?");
   EXPECT_EQ(error_in_file("job.colour", "blue"),
             "unknown key `job.colour` in job.toml:12; `hemiola options --all` lists all keys");
 }
 
-TEST(Job, A_wrong_type_says_what_would_be_right) {
+TEST(Job, A_value_of_the_wrong_type_is_rejected_with_the_valid_values) {
   EXPECT_EQ(error_in_file("train.epochs", "three"),
             "`train.epochs` in job.toml:12 is the text \"three\", but must be a whole number from "
             "0 to 1e+06");
@@ -181,7 +181,7 @@ TEST(Job, An_override_without_equals_sign_is_refused) {
   EXPECT_NE(error_of({"train.epochs=many"}), "");
 }
 
-TEST(Job, What_was_named_makes_the_same_job_again) {
+TEST(Job, The_explicitly_given_settings_reproduce_the_job) {
   const Job job = made({"sync.scheme=ssp(3)", "train.learning_rate=0.1", "sync.tables.factors=bsp",
                         "job.name=true", "cluster.nodes=2"});
   JobText again;
@@ -202,7 +202,7 @@ TEST(Job, Old_names_in_a_job_file_work_with_one_notice_each) {
   EXPECT_EQ(make_job(text).engine.text("model.dim"), "4");
 }
 
-TEST(Job, A_run_prints_only_what_has_an_effect) {
+TEST(Job, A_run_prints_only_the_settings_that_have_an_effect) {
   const std::string text = made({"model.kind=linear", "data.generator=sparse"}).in_force;
   EXPECT_NE(text.find("loss = \"logistic\""), std::string::npos) << text;
   EXPECT_EQ(text.find("dim ="), std::string::npos) << text;

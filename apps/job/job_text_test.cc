@@ -21,7 +21,7 @@ std::string error_in(std::string_view text) {
   return "";
 }
 
-TEST(JobText, Sections_keys_and_defaults_come_together) {
+TEST(JobText, The_sections_of_a_job_file_are_combined_with_the_defaults) {
   const Job job = job_in(R"toml(
 [job]
 seed = 7
@@ -47,12 +47,12 @@ tables = { items = "ssp(2)" }
   EXPECT_EQ(job.train.epochs, 0u);
 }
 
-TEST(JobText, Absolute_paths_stay) {
+TEST(JobText, Absolute_paths_are_not_changed) {
   EXPECT_EQ(job_in("[data]\nkind = \"ratings\"\ntrain = \"/data/x\"", "jobs/a.toml").data.train,
             "/data/x");
 }
 
-TEST(JobText, Each_file_of_a_list_is_relative_to_the_job) {
+TEST(JobText, Each_path_in_a_list_is_relative_to_the_job_file) {
   const Job text = job_in(R"toml(
 [model]
 kind = "word2vec"
@@ -73,7 +73,7 @@ analogies = "q.txt"
   EXPECT_EQ(triples.data.valid, "j/v");
 }
 
-TEST(JobText, An_unknown_key_is_named_with_its_line_and_the_nearest) {
+TEST(JobText, An_unknown_key_is_reported_with_its_line_and_the_most_similar_key) {
   EXPECT_EQ(error_in("[sync]\n\nschem = \"bsp\"\n"),
             "unknown key `sync.schem` in job.toml:3: did you mean `sync.scheme`?");
   EXPECT_EQ(error_in("epochs = 3\n"),
@@ -82,7 +82,7 @@ TEST(JobText, An_unknown_key_is_named_with_its_line_and_the_nearest) {
             "unknown key `sync.table` in job.toml:1: did you mean `sync.tables`?");
 }
 
-TEST(JobText, An_unknown_section_is_named_with_the_nearest) {
+TEST(JobText, An_unknown_section_is_reported_with_the_most_similar_section) {
   EXPECT_EQ(error_in("[synk]\n"), "unknown section [synk] in job.toml:1: did you mean [sync]?");
   EXPECT_EQ(error_in("[colours]\n"),
             "unknown section [colours] in job.toml:1; there are [job], [data], [model], [train], "
@@ -90,7 +90,7 @@ TEST(JobText, An_unknown_section_is_named_with_the_nearest) {
   EXPECT_EQ(error_in("data = 3\n"), "`data` in job.toml:1 must be a section: write [data]");
 }
 
-TEST(JobText, A_wrong_type_is_named_with_its_line) {
+TEST(JobText, A_value_of_the_wrong_type_is_reported_with_its_line) {
   EXPECT_EQ(error_in("[train]\nlearning_rate = \"fast\"\n"),
             "`train.learning_rate` in job.toml:2 is the text \"fast\", but must be a number from "
             "1e-12 to "
@@ -105,7 +105,7 @@ TEST(JobText, Broken_TOML_is_reported_with_its_line) {
   EXPECT_EQ(error_in("[train]\nepochs = \n").substr(0, 27), "job.toml:2 is not TOML: Err");
 }
 
-TEST(JobText, A_missing_file_is_named) {
+TEST(JobText, A_missing_job_file_is_reported_with_its_path) {
   try {
     read_job_file("no/such.toml");
     FAIL();

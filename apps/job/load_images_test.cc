@@ -61,7 +61,7 @@ TEST_F(LoadImages, Settings_become_layers_of_a_net) {
   EXPECT_EQ(tables[3].rows, 6u);
 }
 
-TEST_F(LoadImages, Plain_steps_of_64_are_the_default_and_a_test_set_is_not_needed) {
+TEST_F(LoadImages, Sgd_with_batches_of_64_is_the_default_and_a_test_set_is_optional) {
   const Job plain = job({"data.test="});
   EXPECT_EQ(plain.engine.text("train.optimizer"), "sgd");
   EXPECT_EQ(plain.engine.text("train.batch_size"), "64");
@@ -76,7 +76,7 @@ TEST_F(LoadImages, A_job_that_names_no_images_takes_fashion_mnist) {
   EXPECT_EQ(job_.data.test, fashion_mnist_test());
 }
 
-TEST_F(LoadImages, What_does_not_fit_is_reported_before_training) {
+TEST_F(LoadImages, Invalid_settings_and_mismatched_data_are_reported_before_training) {
   EXPECT_EQ(error({"model.hidden=256;128"}),
             "`model.hidden` is \"256;128\", but must be numbers from 1 to 65536 by commas, such as "
             "\"256, 128\"");
@@ -92,20 +92,20 @@ TEST_F(LoadImages, What_does_not_fit_is_reported_before_training) {
       std::string::npos);
 }
 
-TEST_F(LoadImages, The_rate_may_fall_by_a_factor_or_along_a_curve) {
+TEST_F(LoadImages, The_learning_rate_decay_is_a_factor_or_the_name_of_a_curve) {
   EXPECT_EQ(job({"train.decay=0.5"}).engine.text("train.decay"), "0.5");
   EXPECT_EQ(job({"train.decay=cosine"}).engine.text("train.decay"), "cosine");
   EXPECT_NE(error({"train.decay=2"}).find("`train.decay` is \"2\", but must be a factor"),
             std::string::npos);
 }
 
-TEST_F(LoadImages, Optimisers_with_a_momentum_of_their_own_need_replicas) {
-  for (const char* way : {"train.momentum=0.9", "train.optimizer=adam"}) {
-    EXPECT_NE(error({way, "cluster.nodes=2", "sync.scheme=bsp"})
+TEST_F(LoadImages, Momentum_and_Adam_are_rejected_for_tables_that_several_nodes_share) {
+  for (const char* setting : {"train.momentum=0.9", "train.optimizer=adam"}) {
+    EXPECT_NE(error({setting, "cluster.nodes=2", "sync.scheme=bsp"})
                   .find("does not fit to tables that several nodes share"),
               std::string::npos);
-    EXPECT_EQ(error({way, "cluster.nodes=2", "sync.scheme=gossip"}), "no error");
-    EXPECT_EQ(error({way, "cluster.nodes=1", "cluster.workers=2"}), "no error");
+    EXPECT_EQ(error({setting, "cluster.nodes=2", "sync.scheme=gossip"}), "no error");
+    EXPECT_EQ(error({setting, "cluster.nodes=1", "cluster.workers=2"}), "no error");
   }
 }
 

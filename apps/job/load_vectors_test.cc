@@ -1,4 +1,4 @@
-// Loads triples and text, whose rows have names.
+// Tests load_task() for embedding models, mainly on triples and text, whose table rows have names.
 #include <gtest/gtest.h>
 
 #include "hemiola/core/check.h"
@@ -51,7 +51,7 @@ TEST(LoadVectors, Triples_become_tables_whose_rows_have_names) {
   }
 }
 
-std::vector<std::string> measured(const std::string& on) {
+std::vector<std::string> metric_names(const std::string& on) {
   auto overrides = triples();
   overrides.push_back("train.evaluate_on=" + on);
   const LoadedTask loaded = load_task(made(overrides), in_order);
@@ -65,16 +65,16 @@ std::vector<std::string> measured(const std::string& on) {
   return names;
 }
 
-TEST(LoadVectors, Test_or_valid_or_both_or_none_is_measured) {
+TEST(LoadVectors, The_test_set_the_validation_set_both_or_neither_can_be_evaluated) {
   using Names = std::vector<std::string>;
   const Names test = {"mrr", "hits1", "hits3", "hits10"};
   const Names valid = {"valid_mrr", "valid_hits1", "valid_hits3", "valid_hits10"};
   Names both = test;
   both.insert(both.end(), valid.begin(), valid.end());
-  EXPECT_EQ(measured("test"), test);
-  EXPECT_EQ(measured("valid"), valid);
-  EXPECT_EQ(measured("both"), both);
-  EXPECT_EQ(measured("none"), Names());
+  EXPECT_EQ(metric_names("test"), test);
+  EXPECT_EQ(metric_names("valid"), valid);
+  EXPECT_EQ(metric_names("both"), both);
+  EXPECT_EQ(metric_names("none"), Names());
 }
 
 TEST(LoadVectors, Text_becomes_two_tables_with_a_row_for_each_word) {
@@ -96,20 +96,20 @@ TEST(LoadVectors, Text_becomes_two_tables_with_a_row_for_each_word) {
   EXPECT_NE(loaded.description.find("1 with unknown words"), std::string::npos);
 }
 
-TEST(LoadVectors, Rows_without_names_say_so) {
+TEST(LoadVectors, Tables_of_generated_data_have_no_row_names) {
   const LoadedTask loaded =
       load_task(made({"data.examples=1000", "data.users=20", "data.items=20"}), in_order);
   EXPECT_FALSE(loaded.row_names(TableId{0}));
 }
 
-TEST(LoadVectors, Who_resumes_measures_ratings_by_the_same_scale) {
+TEST(LoadVectors, A_resumed_run_normalises_ratings_with_the_saved_mean_and_unit) {
   const Job job = made({"data.examples=1000", "data.users=20", "data.items=20"});
   const auto scale = [&](std::map<std::string, double> before) {
     const auto facts = load_task(job, in_order, {}, {{}, std::move(before)}).task->facts();
     return std::pair(facts.at("mean"), facts.at("unit"));
   };
   EXPECT_EQ(scale({{"mean", 50}, {"unit", 16}}), std::pair(50.0, 16.0));
-  EXPECT_EQ(scale({{"mean", 2}}).second, 1) << "a model from before there were units";
+  EXPECT_EQ(scale({{"mean", 2}}).second, 1) << "an older model that was saved without a unit";
   EXPECT_LT(scale({}).first, 10);
 }
 

@@ -7,7 +7,7 @@
 namespace hemiola {
 namespace {
 
-TEST(JobSync, Partitions_rotate_under_each_scheme_of_tables_where_that_is_possible) {
+TEST(JobSync, Table_schemes_rotate_partitions_by_default_where_that_is_possible) {
   const auto placement = [](const char* scheme, const char* more = "job.seed=1") {
     return made({"cluster.nodes=4", std::string("sync.scheme=") + scheme, more})
         .engine.text("sync.placement");
@@ -41,7 +41,7 @@ TEST(JobSync, Several_nodes_change_the_default_scheme) {
             "ssp(S), essp(S) or async");
 }
 
-TEST(JobSync, Settings_of_tables_ask_for_tables) {
+TEST(JobSync, Settings_that_apply_only_to_tables_select_a_table_scheme) {
   for (const char* setting :
        {"sync.placement=intent", "sync.placement=static", "sync.sampling=local",
         "sync.tables.factors=bsp", "sync.compress=bf16"}) {

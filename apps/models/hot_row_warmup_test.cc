@@ -26,7 +26,7 @@ TEST(HotRowWarmup, Rows_that_more_workers_change_at_once_warm_up_more_slowly) {
   EXPECT_GT(many.at(kInEveryStep, 100 * kStepsInEpoch), 0.99);
 }
 
-TEST(HotRowWarmup, One_step_of_each_worker_together_is_shorter_than_the_first_step_of_one_process) {
+TEST(HotRowWarmup, The_concurrent_steps_of_all_workers_sum_to_less_than_one_initial_step) {
   for (const uint32_t workers : {2, 16, 64}) {
     const HotRowWarmup warmup(kUses, kStepsInEpoch, workers);
     for (uint64_t step = workers; step < 100 * kStepsInEpoch; step += workers) {

@@ -11,15 +11,15 @@ std::vector<std::vector<float>> rows(size_t n) { return std::vector<std::vector<
 
 struct Labelled {
   Labelled(const std::string& kind, const TestTable& table) {
-    Manifest about;
-    about.model = kind;
-    if (kind == "mf") about.facts["users"] = 2;
-    if (kind == "linear") about.facts["first_index"] = 1;
-    save_model(folder.path("model"), about, {table});
+    Manifest manifest;
+    manifest.model = kind;
+    if (kind == "mf") manifest.facts["users"] = 2;
+    if (kind == "linear") manifest.facts["first_index"] = 1;
+    save_model(folder.path("model"), manifest, {table});
     const ModelReader model(folder.path(""));
     labels = std::make_unique<RowLabels>(model, model.manifest().tables[0]);
   }
-  std::string said(const std::string& name) {
+  std::string lookup_error(const std::string& name) {
     return refusal_of([&] { labels->find(name); });
   }
 
@@ -27,7 +27,7 @@ struct Labelled {
   std::unique_ptr<RowLabels> labels;
 };
 
-TEST(ModelLabels, A_name_is_found_and_a_missing_one_is_reported_with_those_near_it) {
+TEST(ModelLabels, A_name_is_found_and_the_error_for_a_missing_name_suggests_similar_ones) {
   Labelled names(
       "word2vec",
       {"words", rows(7), {"cat", "dog.n.01", "dog.n.02", "dogs", "Paris", "a b", "don"}});
@@ -36,28 +36,30 @@ TEST(ModelLabels, A_name_is_found_and_a_missing_one_is_reported_with_those_near_
   EXPECT_EQ(names.labels->label(4), "Paris");
   EXPECT_TRUE(names.labels->has_names());
   const std::string begin = "no row of table `words` is called ";
-  EXPECT_EQ(names.said("dog"), begin + "`dog`; near it are `dog.n.01`, `dog.n.02`, `dogs`");
-  EXPECT_EQ(names.said("paris"), begin + "`paris`; near it are `Paris`");
-  EXPECT_EQ(names.said("dgo.n.01"), begin + "`dgo.n.01`; near it are `dog.n.01`, `dog.n.02`");
-  EXPECT_EQ(names.said("elephant"), begin + "`elephant`");
-  EXPECT_EQ(names.said(""), begin + "``");
+  EXPECT_EQ(names.lookup_error("dog"), begin + "`dog`; near it are `dog.n.01`, `dog.n.02`, `dogs`");
+  EXPECT_EQ(names.lookup_error("paris"), begin + "`paris`; near it are `Paris`");
+  EXPECT_EQ(names.lookup_error("dgo.n.01"),
+            begin + "`dgo.n.01`; near it are `dog.n.01`, `dog.n.02`");
+  EXPECT_EQ(names.lookup_error("elephant"), begin + "`elephant`");
+  EXPECT_EQ(names.lookup_error(""), begin + "``");
   EXPECT_EQ(names.labels->kin(3).begin, 0U);
   EXPECT_EQ(names.labels->kin(3).end, 7U);
 }
 
-TEST(ModelLabels, Rows_without_names_are_called_by_their_numbers) {
+TEST(ModelLabels, Rows_without_names_are_labelled_with_their_numbers) {
   Labelled numbers("count", {"weights", rows(3), {}});
   EXPECT_EQ(numbers.labels->find("2"), 2U);
   EXPECT_EQ(numbers.labels->label(2), "2");
   EXPECT_FALSE(numbers.labels->has_names());
   for (const char* wrong : {"3", "-1", "x", "", "1 ", "99999999999"}) {
-    EXPECT_EQ(numbers.said(wrong), "`" + std::string(wrong) +
-                                       "` is no row of table `weights`: they have no names, only "
-                                       "numbers from 0 to 2");
+    EXPECT_EQ(numbers.lookup_error(wrong),
+              "`" + std::string(wrong) +
+                  "` is no row of table `weights`: they have no names, only "
+                  "numbers from 0 to 2");
   }
 }
 
-TEST(ModelLabels, Features_are_called_as_in_the_file_and_the_last_row_is_the_bias) {
+TEST(ModelLabels, Features_are_numbered_as_in_the_file_and_the_last_row_is_the_bias) {
   Labelled features("linear", {"weights", rows(3), {}});
   EXPECT_EQ(features.labels->label(0), "1");
   EXPECT_EQ(features.labels->label(1), "2");
@@ -66,7 +68,7 @@ TEST(ModelLabels, Features_are_called_as_in_the_file_and_the_last_row_is_the_bia
     EXPECT_EQ(features.labels->find(features.labels->label(row)), row);
   }
   EXPECT_EQ(features.labels->row_of("0"), Dictionary::kNone);
-  EXPECT_EQ(features.said("3"),
+  EXPECT_EQ(features.lookup_error("3"),
             "`3` is no row of table `weights`: its rows are the features `1` to `2` and `bias`");
 }
 
@@ -79,9 +81,10 @@ TEST(ModelLabels, Users_and_items_are_told_apart) {
   EXPECT_EQ(both.labels->kin(1).end, 2U);
   EXPECT_EQ(both.labels->kin(2).begin, 2U);
   for (const char* wrong : {"user 2", "item 3", "1", "user", "item x"}) {
-    EXPECT_EQ(both.said(wrong), "`" + std::string(wrong) +
-                                    "` is no row of table `factors`: its rows are `user 0` to "
-                                    "`user 1` and `item 0` to `item 2`");
+    EXPECT_EQ(both.lookup_error(wrong),
+              "`" + std::string(wrong) +
+                  "` is no row of table `factors`: its rows are `user 0` to "
+                  "`user 1` and `item 0` to `item 2`");
   }
 }
 
@@ -93,7 +96,8 @@ TEST(ModelLabels, Users_and_items_with_names_are_found_by_their_ids_too) {
   EXPECT_EQ(both.labels->find("ann"), 0U);
   EXPECT_EQ(both.labels->label(3), "item dune");
   EXPECT_EQ(both.labels->kin(3).begin, 2U);
-  EXPECT_EQ(both.said("7"), "`7` is both a user and an item; write \"item 7\" or \"user 7\"");
+  EXPECT_EQ(both.lookup_error("7"),
+            "`7` is both a user and an item; write \"item 7\" or \"user 7\"");
 }
 
 }  // namespace

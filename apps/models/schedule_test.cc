@@ -23,7 +23,7 @@ TEST(Schedule, The_rate_falls_from_epoch_to_epoch_and_not_within_one) {
   EXPECT_NEAR(schedule("cosine").at(9, 1), 0.0245, 1e-4);
 }
 
-TEST(Schedule, It_rises_in_a_straight_line_while_it_warms_up) {
+TEST(Schedule, The_rate_rises_linearly_during_the_warm_up) {
   EXPECT_FLOAT_EQ(schedule("1", 0.5F).at(0, 0.1), 0.2F);
   EXPECT_FLOAT_EQ(schedule("1", 0.5F).at(0, 0.6), 1);
   EXPECT_FLOAT_EQ(schedule("0.5", 4).at(1, 0.5), 0.5F * 1.5F / 4);
@@ -31,7 +31,7 @@ TEST(Schedule, It_rises_in_a_straight_line_while_it_warms_up) {
   EXPECT_FALSE(schedule("0.5").rises());
 }
 
-TEST(Schedule, A_decay_reads_as_it_was_written) {
+TEST(Schedule, A_valid_decay_is_printed_as_it_was_written_and_an_invalid_one_is_rejected) {
   for (const char* text : {"1", "0.9", "cosine", "step(30, 0.1)"}) {
     EXPECT_EQ(parse_decay(text).name(), text);
   }
@@ -41,7 +41,7 @@ TEST(Schedule, A_decay_reads_as_it_was_written) {
   }
 }
 
-TEST(Schedule, A_cosine_needs_an_end) {
+TEST(Schedule, Cosine_decay_requires_a_known_number_of_epochs) {
   EXPECT_THROW(schedule("cosine", 0, 0), Error);
   EXPECT_NO_THROW(schedule("0.9", 0, 0));
 }

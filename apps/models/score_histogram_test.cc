@@ -9,7 +9,7 @@
 namespace hemiola {
 namespace {
 
-// By definition: the share of pairs that are in the right order.
+// The AUC by its definition: the share of (negative, positive) pairs that are in the right order.
 double plain_auc(const std::vector<double>& negatives, const std::vector<double>& positives) {
   double right = 0;
   for (const double n : negatives) {
@@ -18,7 +18,7 @@ double plain_auc(const std::vector<double>& negatives, const std::vector<double>
   return right / static_cast<double>(negatives.size() * positives.size());
 }
 
-TEST(ScoreHistogram, The_area_differs_from_that_of_all_pairs_by_less_than_one_in_ten_thousand) {
+TEST(ScoreHistogram, The_auc_differs_from_the_exact_value_by_less_than_one_in_ten_thousand) {
   for (const double spread : {0.2, 1.0, 4.0}) {
     Random random(1);
     std::vector<double> classes[2], sums(ScoreHistogram::kSums);
@@ -32,7 +32,7 @@ TEST(ScoreHistogram, The_area_differs_from_that_of_all_pairs_by_less_than_one_in
   }
 }
 
-TEST(ScoreHistogram, Perfect_order_is_1_and_ties_are_a_half) {
+TEST(ScoreHistogram, A_perfect_order_has_an_auc_of_1_and_a_tie_counts_as_half) {
   std::vector<double> sums(ScoreHistogram::kSums);
   EXPECT_LT(ScoreHistogram::auc(sums), 0);
   ScoreHistogram::add(sums, -1e30, false);

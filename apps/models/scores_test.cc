@@ -26,15 +26,15 @@ TEST(Scores, As_JSON_each_line_is_an_object) {
   EXPECT_EQ(lines.heading(), "");
 }
 
-TEST(Scores, Parts_are_written_in_order_and_what_they_measure_is_added) {
+TEST(Scores, Parts_are_written_in_order_and_their_metric_sums_are_added) {
   std::string text;
-  const ScoreRequest wanted{.run =
-                                [](size_t count, const auto& task) {
-                                  for (size_t i = count; i-- > 0;) task(i);
-                                },
-                            .write = [&](std::string_view lines) { text += lines; }};
+  const ScoreRequest request{.run =
+                                 [](size_t count, const auto& task) {
+                                   for (size_t i = count; i-- > 0;) task(i);
+                                 },
+                             .write = [&](std::string_view lines) { text += lines; }};
   const auto sums =
-      write_scores(201, 2, 1, wanted, [](size_t begin, size_t end, auto& lines, auto measured) {
+      write_scores(201, 2, 1, request, [](size_t begin, size_t end, auto& lines, auto measured) {
         for (size_t i = begin; i < end; ++i) lines += std::to_string(i) + " ", measured[0] += 1;
       });
   EXPECT_EQ(sums, std::vector<double>{201});

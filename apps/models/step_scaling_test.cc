@@ -7,13 +7,13 @@ namespace {
 
 constexpr Parallelism kReplicas{.workers = 4, .averages = true};
 
-TEST(StepScaling, Replicas_share_a_batch_out) {
+TEST(StepScaling, The_batch_is_divided_among_the_replicas) {
   const StepScaling scaling = step_scaling_for_means(kReplicas, 64, false);
   EXPECT_EQ(scaling.batch, 16U);
   EXPECT_EQ(scaling.rate, 1);
 }
 
-TEST(StepScaling, Where_a_share_would_be_too_small_the_rate_grows_with_the_batch) {
+TEST(StepScaling, The_rate_grows_with_the_total_batch_if_workers_reach_the_minimum_batch) {
   const Parallelism many{.workers = 16, .averages = true};
   EXPECT_EQ(step_scaling_for_means(many, 64, false).batch, 16U);
   EXPECT_EQ(step_scaling_for_means(many, 64, false).rate, 4);
@@ -21,20 +21,20 @@ TEST(StepScaling, Where_a_share_would_be_too_small_the_rate_grows_with_the_batch
   EXPECT_EQ(step_scaling_for_means(many, 8, false).batch, 8U);
 }
 
-TEST(StepScaling, Tables_add_so_dense_steps_stay_as_they_were_set) {
+TEST(StepScaling, Dense_steps_are_not_scaled_when_updates_are_summed_instead_of_averaged) {
   const StepScaling scaling = step_scaling_for_means({.workers = 4}, 64, false);
   EXPECT_EQ(scaling.batch, 64U);
   EXPECT_EQ(scaling.rate, 1);
 }
 
-TEST(StepScaling, Each_worker_takes_at_least_64_steps_an_epoch) {
+TEST(StepScaling, The_batch_shrinks_to_give_each_worker_64_steps_per_epoch_but_not_below_16) {
   EXPECT_EQ(step_scaling_for_rows({.workers = 4}, 512, true, 1'000'000).batch, 512U);
   EXPECT_EQ(step_scaling_for_rows({.workers = 4}, 512, true, 25'600).batch, 100U);
   EXPECT_EQ(step_scaling_for_rows({.workers = 4}, 512, true, 100).batch, 16U);
   EXPECT_EQ(step_scaling_for_rows({.workers = 1}, 512, true, 100).batch, 512U);
 }
 
-TEST(StepScaling, A_mean_of_rows_needs_larger_steps) {
+TEST(StepScaling, Averaging_the_replicas_of_a_sparse_model_raises_the_learning_rate) {
   EXPECT_EQ(step_scaling_for_rows(kReplicas, 512, true, 1'000'000).rate, 2);
   EXPECT_EQ(step_scaling_for_rows(kReplicas, 512, false, 1'000'000).rate, 4);
   EXPECT_EQ(adagrad_initial_sum_factor(kReplicas), 0.25F);
@@ -44,7 +44,7 @@ TEST(StepScaling, A_mean_of_rows_needs_larger_steps) {
       1);
 }
 
-TEST(StepScaling, Steps_as_set_are_those_of_the_papers) {
+TEST(StepScaling, Nothing_is_adapted_when_scaling_is_turned_off) {
   const Parallelism raw{.workers = 4, .averages = true, .scales = false};
   EXPECT_EQ(step_scaling_for_means(raw, 64, false).batch, 64U);
   EXPECT_EQ(step_scaling_for_rows(raw, 512, true, 100).batch, 512U);
@@ -52,7 +52,7 @@ TEST(StepScaling, Steps_as_set_are_those_of_the_papers) {
   EXPECT_EQ(adagrad_initial_sum_factor(raw), 1);
 }
 
-TEST(StepScaling, It_is_said_only_where_it_is_not_what_was_set) {
+TEST(StepScaling, The_scaling_is_described_only_if_it_changes_the_settings) {
   EXPECT_EQ(step_scaling_text(kReplicas, 64, {64}), "");
   EXPECT_EQ(step_scaling_text(kReplicas, 64, {16, 2}),
             "each of 4 workers takes steps of 16 examples at 2 times the rate");

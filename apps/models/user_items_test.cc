@@ -14,10 +14,10 @@ namespace {
 class RatingAnswers : public ScoresTest {
  protected:
   explicit RatingAnswers(const std::string& known = "2: 0 1\n0: 2\n") {
-    Manifest about;
-    about.model = "mf";
-    about.facts = {{"users", 3}, {"items", 4}, {"factors", 1}, {"biases", 1}, {"mean", 3}};
-    save_model(folder_.path("model"), about,
+    Manifest manifest;
+    manifest.model = "mf";
+    manifest.facts = {{"users", 3}, {"items", 4}, {"factors", 1}, {"biases", 1}, {"mean", 3}};
+    save_model(folder_.path("model"), manifest,
                {{"factors", {{1, 0}, {5, 5}, {2, 1}, {0, 1}, {1, 0}, {-1, 0}, {9, 9}}, {}}}, 1,
                known);
   }
@@ -31,23 +31,23 @@ class RatingAnswers : public ScoresTest {
   }
 };
 
-TEST_F(RatingAnswers, The_best_items_come_without_those_that_the_user_rated) {
+TEST_F(RatingAnswers, Recommendations_leave_out_the_items_that_the_user_rated) {
   EXPECT_EQ(ask({.user = "0"}, {"0"}), "item 0=4 item 1=4 ");
   EXPECT_EQ(ask({.user = "2"}, {"2"}), "item 2=2 ");
   EXPECT_EQ(ask({.user = "0", .item = "2"}, {"0", "2"}), "item 2=2 ");
 }
 
-TEST_F(RatingAnswers, What_similar_people_took_may_come_before_what_is_rated_higher) {
-  Manifest about;
-  about.model = "mf";
-  about.facts = {{"users", 3}, {"items", 4}, {"factors", 1}, {"biases", 0}, {"mean", 3}};
-  save_model(folder_.path("model"), about,
+TEST_F(RatingAnswers, An_item_that_similar_users_chose_may_rank_above_a_higher_rated_one) {
+  Manifest manifest;
+  manifest.model = "mf";
+  manifest.facts = {{"users", 3}, {"items", 4}, {"factors", 1}, {"biases", 0}, {"mean", 3}};
+  save_model(folder_.path("model"), manifest,
              {{"factors", {{1}, {1}, {1}, {0}, {0}, {0.5F}, {9}}, {}}}, 1,
              "0: 0\n1: 0 1\n2: 2 3\n");
   EXPECT_EQ(ask({.user = "0"}, {"0"}), "item 1=3 item 3=12 item 2=3 ");
 }
 
-TEST_F(RatingAnswers, A_number_that_never_occurred_is_reported) {
+TEST_F(RatingAnswers, An_id_that_is_not_in_the_training_data_is_reported) {
   EXPECT_EQ(refusal_of([&] { ask({.user = "1"}, {"1"}); }), "no user 1 in the training data");
   EXPECT_EQ(refusal_of([&] { ask({.user = "9"}, {"9"}); }), "no user 9 in the training data");
   EXPECT_EQ(refusal_of([&] {
@@ -56,7 +56,7 @@ TEST_F(RatingAnswers, A_number_that_never_occurred_is_reported) {
             "no item 3 in the training data");
 }
 
-TEST_F(RatingAnswers, A_file_gets_a_rating_for_each_line_and_the_error_where_it_has_some) {
+TEST_F(RatingAnswers, Each_line_gets_a_prediction_and_the_rmse_covers_lines_with_a_rating) {
   const ScoredFile scored = score("0 0 5\n2 2\n1 0 3\n0 3 1\n2 0 6\n");
   EXPECT_EQ(written_, "4\n2\n4\n3\n5\n") << "for an unknown id: the mean and the other bias";
   EXPECT_EQ(scored.unscored, 2U);
@@ -69,21 +69,23 @@ TEST_F(RatingAnswers, A_file_gets_a_rating_for_each_line_and_the_error_where_it_
   EXPECT_EQ(written_, "{\"rating\": 4}\n");
 }
 
-// Users and items of the same names. Every row is alike, so that all items are answers.
+// Users and items have the same names, as when friends are recommended. All rows are equal, and
+// ask() returns every item that is not left out.
 class FriendAnswers : public ScoresTest {
  protected:
   std::string ask(const std::vector<std::string>& names, const std::string& known,
                   const std::string& user, const std::string& model_name = "mf") {
-    Manifest about;
-    about.model = model_name;
+    Manifest manifest;
+    manifest.model = model_name;
     const auto users = static_cast<uint32_t>(names.size());
-    about.facts = {{"users", users}, {"items", users}, {"factors", 1}, {"biases", 0}, {"mean", 3}};
+    manifest.facts = {
+        {"users", users}, {"items", users}, {"factors", 1}, {"biases", 0}, {"mean", 3}};
     std::vector<std::string> rows;
     for (const char* kind : {"user ", "item "}) {
       for (const std::string& name : names) rows.push_back(kind + name);
     }
     const std::vector<std::vector<float>> values(rows.size(), {0.0F});
-    save_model(folder_.path("model"), about, {{"factors", values, rows}}, 1, known);
+    save_model(folder_.path("model"), manifest, {{"factors", values, rows}}, 1, known);
     std::string answers;
     const ModelReader model(folder_.path(""));
     for (const Answer& a : predictor_for({.user = user}, model)->answer({&user, 1}, 1000)) {
@@ -93,14 +95,14 @@ class FriendAnswers : public ScoresTest {
   }
 };
 
-TEST_F(FriendAnswers, Nobody_is_his_own_friend) {
+TEST_F(FriendAnswers, A_user_is_not_recommended_the_item_with_the_same_name) {
   const std::vector<std::string> names = {"ann", "ben", "eve"};
   for (const char* model : {"mf", "ranking"}) {
     EXPECT_EQ(ask(names, "0: 1 2\n1: 2\n2: 0 1\n", "ben", model), "ann ");
   }
 }
 
-TEST_F(FriendAnswers, Numbers_are_the_same_things_if_nobody_has_taken_his_own) {
+TEST_F(FriendAnswers, Equal_numeric_ids_mean_one_person_if_no_user_chose_their_own_id) {
   std::vector<std::string> names;
   std::string friends, films;
   for (uint32_t user = 0; user < 40; ++user) {
@@ -113,11 +115,11 @@ TEST_F(FriendAnswers, Numbers_are_the_same_things_if_nobody_has_taken_his_own) {
     friends += KnownItems::line(user, others);
     films += KnownItems::line(user, taken);
   }
-  const auto has = [&](const std::string& known) {
+  const auto recommends_own_id = [&](const std::string& known) {
     return (" " + ask(names, known, "30")).find(" 30 ") != std::string::npos;
   };
-  EXPECT_FALSE(has(friends));
-  EXPECT_TRUE(has(films));
+  EXPECT_FALSE(recommends_own_id(friends));
+  EXPECT_TRUE(recommends_own_id(films));
 }
 
 class OldRatingAnswers : public RatingAnswers {
@@ -125,7 +127,7 @@ class OldRatingAnswers : public RatingAnswers {
   OldRatingAnswers() : RatingAnswers("") {}
 };
 
-TEST_F(OldRatingAnswers, A_model_that_does_not_know_who_rated_what_answers_with_all_items) {
+TEST_F(OldRatingAnswers, A_model_that_was_saved_without_known_items_recommends_all_items) {
   EXPECT_EQ(ask({.user = "0"}, {"0"}), "item 3=21 item 0=4 item 1=4 item 2=2 ");
 }
 

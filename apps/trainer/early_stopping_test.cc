@@ -24,37 +24,37 @@ std::vector<EpochRecord> run(const std::string& metric, std::initializer_list<do
   return epochs;
 }
 
-TEST(EarlyStopping, A_run_goes_on_while_it_gets_better) {
+TEST(EarlyStopping, Training_continues_while_the_metric_improves) {
   const auto s = early_stopping_of(run("rmse", {1, 0.95, 0.93, 0.925, 0.922}));
   EXPECT_EQ(s.best, 5u);
   EXPECT_FALSE(s.learnt);
 }
 
-TEST(EarlyStopping, It_has_learnt_after_three_epochs_that_were_not_better) {
+TEST(EarlyStopping, Training_stops_after_three_epochs_without_improvement) {
   EXPECT_FALSE(early_stopping_of(run("rmse", {1, 0.9, 0.91, 0.92})).learnt);
   const auto s = early_stopping_of(run("rmse", {1, 0.9, 0.91, 0.92, 0.93}));
   EXPECT_EQ(s.best, 2u);
   EXPECT_TRUE(s.learnt);
 }
 
-TEST(EarlyStopping, Small_gains_are_kept_but_no_reason_to_go_on) {
+TEST(EarlyStopping, Tiny_improvements_update_the_best_epoch_but_do_not_prolong_training) {
   const auto s = early_stopping_of(run("log_loss", {0.5, 0.4, 0.39999, 0.39998, 0.39997}));
   EXPECT_EQ(s.best, 5u);
   EXPECT_TRUE(s.learnt);
 }
 
-TEST(EarlyStopping, Of_accuracy_more_is_better) {
+TEST(EarlyStopping, Higher_accuracy_is_better) {
   const auto s = early_stopping_of(run("accuracy", {0.5, 0.9, 0.8, 0.8, 0.8}));
   EXPECT_EQ(s.best, 2u);
   EXPECT_TRUE(s.learnt);
 }
 
-TEST(EarlyStopping, Where_only_some_epochs_are_evaluated_two_of_these_must_be_no_better) {
+TEST(EarlyStopping, Stopping_needs_two_evaluations_without_improvement_even_if_they_are_rare) {
   EXPECT_FALSE(early_stopping_of(run("mrr", {0.3, 0.4, 0.4}, 5)).learnt);
   EXPECT_TRUE(early_stopping_of(run("mrr", {0.3, 0.4, 0.4, 0.4}, 5)).learnt);
 }
 
-TEST(EarlyStopping, Few_examples_are_gone_through_more_often) {
+TEST(EarlyStopping, Patience_is_longer_when_an_epoch_has_few_examples) {
   auto epochs = run("rmse", {1, 0.9, 0.91, 0.92, 0.93, 0.94});
   for (EpochRecord& e : epochs) e.samples = 7'500;
   EXPECT_TRUE(early_stopping_of(epochs).learnt);
@@ -62,20 +62,20 @@ TEST(EarlyStopping, Few_examples_are_gone_through_more_often) {
   EXPECT_FALSE(early_stopping_of(epochs).learnt);
 }
 
-TEST(EarlyStopping, A_loss_decides_before_the_share_of_right_answers) {
+TEST(EarlyStopping, Log_loss_takes_precedence_over_accuracy) {
   auto epochs = run("accuracy", {0.5, 0.6, 0.6});
   for (EpochRecord& e : epochs) e.metrics.push_back({"log_loss", 1.0 / e.epoch});
   EXPECT_EQ(early_stopping_of(epochs).best, 3u);
 }
 
-TEST(EarlyStopping, Validation_data_decide) {
+TEST(EarlyStopping, A_validation_metric_takes_precedence_over_other_metrics) {
   auto epochs = run("mrr", {0.3, 0.4});
   epochs[0].metrics.push_back({"valid_mrr", 0.5});
   epochs[1].metrics.push_back({"valid_mrr", 0.4});
   EXPECT_EQ(early_stopping_of(epochs).best, 1u);
 }
 
-TEST(EarlyStopping, A_model_that_is_no_number_is_never_the_best) {
+TEST(EarlyStopping, An_epoch_whose_metric_is_NaN_loses_to_one_with_a_finite_metric) {
   EXPECT_EQ(early_stopping_of(run("rmse", {NAN, 0.9})).best, 2u);
   EXPECT_EQ(early_stopping_of({}).best, 0u);
 }

@@ -16,7 +16,7 @@ Manifest manifest_of(const Job& job) {
   return manifest;
 }
 
-TEST(Resume, Another_model_is_refused_and_the_setting_is_named) {
+TEST(Resume, A_checkpoint_with_different_settings_is_rejected_and_the_setting_is_named) {
   const Manifest m = manifest_of(job_of({"model.dim=8", "train.learning_rate=0.1"}));
   require_fits(m, job_of({"model.dim=8", "train.learning_rate=0.1"}));
   EXPECT_EQ(refusal_of([&] {
@@ -34,7 +34,7 @@ TEST(Resume, Another_model_is_refused_and_the_setting_is_named) {
             std::string::npos);
 }
 
-TEST(Resume, Where_and_how_long_a_job_runs_may_differ) {
+TEST(Resume, The_cluster_size_the_scheme_and_the_number_of_epochs_may_differ) {
   const Manifest m = manifest_of(job_of({}));
   require_fits(m, job_of({"cluster.nodes=4", "cluster.workers=2", "train.epochs=50",
                           "train.evaluate_every=5", "job.name=other", "sync.scheme=ssp(2)"}));

@@ -47,7 +47,7 @@ uint64_t examples_of(const Task& task) {
   return sum;
 }
 
-TEST(TaskOfJob, Made_data_become_a_task_of_the_asked_model) {
+TEST(TaskOfJob, Generated_data_become_a_task_of_the_requested_model) {
   for (const std::string generator : {"clicks", "sparse"}) {
     const Job job =
         small_job({"model.kind=linear", "data.features=500", "data.generator=" + generator});
@@ -73,7 +73,7 @@ TEST(TaskOfJob, A_file_without_a_test_set_is_evaluated_on_itself) {
   EXPECT_GT(loaded.task->evaluation_parts(), 0u);
 }
 
-TEST(TaskOfJob, A_missing_file_is_named) {
+TEST(TaskOfJob, The_error_for_a_missing_file_names_its_path) {
   try {
     load_task(make_job({"data.train=/no/such"}), in_order);
     FAIL();
@@ -136,7 +136,7 @@ TEST(TaskOfJob, Tables_take_the_placement_of_the_job_or_their_own) {
   }
 }
 
-TEST(TaskOfJob, What_is_drawn_from_follows_the_rule_of_the_job) {
+TEST(TaskOfJob, The_sampling_rule_is_taken_from_the_job_and_the_sampler_is_declared) {
   const test::TempFolder folder;
   const std::string path = folder.write("train", "a\tlikes\tb\nb\tlikes\tc\nc\thates\td\n");
   const Job job = make_job({"data.kind=triples", "model.kind=kge", "model.dim=4",
@@ -149,7 +149,7 @@ TEST(TaskOfJob, What_is_drawn_from_follows_the_rule_of_the_job) {
   });
 }
 
-TEST(TaskOfJob, Nodes_must_agree_on_all_but_their_own_files) {
+TEST(TaskOfJob, Nodes_must_agree_on_training_settings_but_not_on_their_key_files) {
   const auto text = [](const JobText& job) {
     return runtime::agreement_text(make_job(job).engine.config());
   };
@@ -196,13 +196,13 @@ class CountingTask : public Task {
 
   double loss = 0.5;
   std::function<void(uint32_t, uint32_t)> on_train;
-  std::vector<double> errors;  // by epoch
+  std::vector<double> errors;  // the rmse to report after each epoch
 };
 
 // A simulated job of one worker that trains a CountingTask.
 struct Solo {
   Solo() {
-    loaded.task = std::move(made);
+    loaded.task = std::move(new_task);
     loaded.evaluated_on = "held-out data";
     collect(config, epochs), collect(config, finished), collect(config, saved);
   }
@@ -213,9 +213,9 @@ struct Solo {
   }
   const Summary& summary() const { return *finished.at(0).summary; }
 
-  std::unique_ptr<CountingTask> made = std::make_unique<CountingTask>();
-  CountingTask& task = *made;
-  LoadedTask loaded;  // takes over `made`
+  std::unique_ptr<CountingTask> new_task = std::make_unique<CountingTask>();
+  CountingTask& task = *new_task;
+  LoadedTask loaded;  // takes ownership of `new_task`
   const test::TempFolder folder;
   Config config = in_folder(folder);
   std::vector<EpochFinished> epochs;
@@ -252,7 +252,8 @@ TEST(Trainer, The_model_is_evaluated_as_often_as_was_asked_and_at_the_end) {
   EXPECT_EQ(evaluated, (std::vector<bool>{false, true, false, true, true}));
 }
 
-// The simulator charges microseconds for every call, so the steps take seconds.
+// The steps are made to last many seconds, so that the microseconds that the simulator charges for
+// every call are negligible.
 TEST(Trainer, Time_is_divided_into_computing_and_stalls) {
   Solo solo;
   solo.config.simulation.ns_per_example = 1e10;
@@ -265,14 +266,14 @@ TEST(Trainer, Time_is_divided_into_computing_and_stalls) {
   EXPECT_NEAR(solo.epochs.at(0).record.seconds, 750, 1e-3);
 }
 
-TEST(Trainer, Progress_tells_how_far_the_epoch_is) {
+TEST(Trainer, Progress_events_report_the_completed_share_of_the_epoch_and_the_loss) {
   Solo solo;
   std::vector<Progress> progress;
   collect(solo.config, progress);
   const Job job = make_job({"train.epochs=1"});
   int blocks = 0;
   simulate(config_for(job, solo.config), [&](hemiola::Run& run) {
-    // Progress events are rationed by the wall clock.
+    // Progress events are rate-limited by the wall clock.
     solo.task.on_train = [&](uint32_t, uint32_t) {
       for (++blocks; blocks <= 2 && !run.events().wants_progress();) std::this_thread::yield();
     };
@@ -283,7 +284,7 @@ TEST(Trainer, Progress_tells_how_far_the_epoch_is) {
   EXPECT_EQ(progress[1].state.loss, 0.5);
 }
 
-TEST(Trainer, What_is_thrown_in_a_task_ends_the_job_with_its_text) {
+TEST(Trainer, An_exception_in_a_task_ends_the_job_with_its_message) {
   Solo solo;
   solo.task.on_train = [](uint32_t, uint32_t epoch) {
     if (epoch == 1) throw Error("the glass is broken");
@@ -310,7 +311,7 @@ TEST(Trainer, A_model_that_cannot_be_saved_fails_the_job_but_the_result_is_repor
   EXPECT_TRUE(solo.saved.empty());
 }
 
-TEST(Trainer, A_loss_that_is_not_a_number_fails_the_job_and_names_the_learning_rate) {
+TEST(Trainer, A_loss_that_is_not_finite_fails_the_job_and_names_the_learning_rate) {
   Solo solo;
   solo.task.loss = std::numeric_limits<double>::infinity();
   expect_error("train.learning_rate", [&] { solo.run({"train.epochs=3"}); });
@@ -389,7 +390,7 @@ TEST(SimulatedTraining, Stragglers_cost_less_when_reads_may_be_stale) {
   EXPECT_LT(seconds("essp(8)"), 0.9 * bsp);
 }
 
-TEST(SimulatedTraining, The_job_ends_well_without_a_node_whose_worker_throws) {
+TEST(SimulatedTraining, A_job_survives_a_worker_that_throws_if_enough_nodes_remain) {
   for (const uint32_t node : {0U, 2U}) {
     Config config;
     config.faults = {.throwing_node = node, .throwing_step = 3};
@@ -400,7 +401,7 @@ TEST(SimulatedTraining, The_job_ends_well_without_a_node_whose_worker_throws) {
   }
 }
 
-TEST(SimulatedTraining, A_kill_before_the_start_costs_no_other_node) {
+TEST(SimulatedTraining, Killing_a_node_during_startup_makes_no_other_node_fail) {
   for (uint32_t node = 0; node < 3; ++node) {
     for (int us = 0; us <= 2400; us += 150) {
       Config config;
@@ -412,7 +413,7 @@ TEST(SimulatedTraining, A_kill_before_the_start_costs_no_other_node) {
   }
 }
 
-TEST(SimulatedTraining, A_slow_node_that_is_not_there_is_refused) {
+TEST(SimulatedTraining, A_speed_for_a_node_that_does_not_exist_is_rejected) {
   Config config;
   config.simulation.speeds = {1, 1, 1, 1, 1, 1, 1, 0.5};
   EXPECT_EQ(simulated({}, config).error, "--slow-node names node 7, but the nodes are 0 to 2");

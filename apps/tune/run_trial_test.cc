@@ -19,7 +19,7 @@ TrialRun run(std::initializer_list<std::string> settings, const ShouldContinue& 
   return run_trial(job, load_task(job, in_order), should_continue, progress);
 }
 
-TEST(RunTrial, It_tells_how_well_the_job_learns) {
+TEST(RunTrial, A_trial_returns_its_epochs_and_the_metrics_of_its_result) {
   for (const char* workers : {"cluster.workers=1", "cluster.workers=2"}) {
     const TrialRun trial = run({"train.epochs=3", workers}, [](auto) { return true; });
     EXPECT_EQ(trial.failed, "");
@@ -30,14 +30,14 @@ TEST(RunTrial, It_tells_how_well_the_job_learns) {
   }
 }
 
-TEST(RunTrial, It_ends_when_it_is_not_worth_going_on) {
+TEST(RunTrial, A_trial_ends_when_should_continue_returns_false) {
   const TrialRun trial =
       run({"train.epochs=100000"}, [](auto epochs) { return epochs.size() < 5; });
   EXPECT_EQ(trial.failed, "");
   EXPECT_EQ(trial.epochs.size(), 5u);
 }
 
-TEST(RunTrial, A_failure_is_a_result_too) {
+TEST(RunTrial, Divergence_is_returned_as_a_failed_trial_and_not_thrown) {
   const TrialRun trial =
       run({"train.learning_rate=1000", "train.optimizer=sgd"}, [](auto) { return true; });
   EXPECT_NE(trial.failed.find("diverged"), std::string::npos) << trial.failed;

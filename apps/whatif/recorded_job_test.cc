@@ -31,7 +31,8 @@ record::RunRecord record_of_job(const std::string& model, int nodes, Simulation 
   return record::read_record(config.folder);
 }
 
-void expect_true_prediction(const std::string& model, int recorded_nodes, const Scheme& scheme) {
+void expect_accurate_prediction(const std::string& model, int recorded_nodes,
+                                const Scheme& scheme) {
   const Answer answer =
       what_if(record_of_job(model, recorded_nodes),
               {.nodes = 4, .bytes_per_second = kNominalBytesPerSecond, .slow_nodes = {{1, 2.0}}});
@@ -43,13 +44,15 @@ void expect_true_prediction(const std::string& model, int recorded_nodes, const 
   EXPECT_NEAR(predicted->throughput.examples_per_second / truth.examples_per_second, 1, 0.15);
 }
 
-TEST(RecordedJob, It_predicts_rotate_from_a_run_on_one_node) {
-  expect_true_prediction("mf", 1, {"rotate"});
+TEST(RecordedJob, The_throughput_of_rotate_is_predicted_from_a_run_on_one_node) {
+  expect_accurate_prediction("mf", 1, {"rotate"});
 }
 
-TEST(RecordedJob, It_predicts_merge) { expect_true_prediction("linear", 2, {"merge"}); }
+TEST(RecordedJob, The_throughput_of_merge_is_predicted_from_a_run_on_two_nodes) {
+  expect_accurate_prediction("linear", 2, {"merge"});
+}
 
-TEST(RecordedJob, A_run_is_compared_with_its_simulation_unless_a_node_stayed_away) {
+TEST(RecordedJob, A_run_is_simulated_as_recorded_unless_a_failed_node_was_not_replaced) {
   const Simulation replaced{.kills = {{2, 0.05}}, .restarts = {{2, 0.1}}};
   EXPECT_TRUE(what_if(record_of_job("linear", 3, replaced), {.nodes = 1}).replayed);
   EXPECT_FALSE(what_if(record_of_job("linear", 3, {.kills = {{2, 0.5}}}), {.nodes = 1}).replayed);

@@ -5,8 +5,9 @@
 namespace hemiola::whatif {
 namespace {
 
-// The model would take 2 GB on each node, and the miniature takes less than a megabyte.
-TEST(Replay, Exact_steps_of_a_large_model_take_as_long_as_their_bytes_need) {
+// The real model would take 2 GB on each node. The scaled-down model of the replay takes less than
+// a megabyte.
+TEST(Replay, Exact_steps_of_a_large_model_take_the_computing_time_plus_the_transfer_time) {
   constexpr double kNodes = 8, kParameters = 124e6, kRate = 125e6, kStepSeconds = 0.5;
   const RunProfile job{.micro_batches = 8, .examples_per_step = 4, .dense_values = 124'000'000};
   const Machines machines{std::vector<NodeSpeed>(8, {kStepSeconds}), {kRate, 50e-6}};
@@ -31,7 +32,7 @@ TEST(Replay, Exact_steps_gain_nothing_from_more_nodes_than_micro_batches) {
   EXPECT_EQ(speed_on(8), speed_on(8));
 }
 
-TEST(Replay, Local_steps_on_more_nodes_than_micro_batches_have_one_for_each_node) {
+TEST(Replay, Local_steps_give_each_node_a_micro_batch_even_if_the_record_has_fewer) {
   const RunProfile job{.micro_batches = 2, .examples_per_step = 1, .dense_values = 1'000'000};
   const Machines machines{std::vector<NodeSpeed>(8, {0.1}), {}};
   const double bytes_in_round = 2 * 4e6 * 7 / 8;  // of each node

@@ -7,7 +7,7 @@
 namespace hemiola::whatif {
 namespace {
 
-TEST(RunProfile, It_has_the_speeds_and_the_link_of_the_run) {
+TEST(RunProfile, The_profile_has_the_node_speeds_and_the_link_of_the_run) {
   const RunProfile profile = profile_of(simulate_and_record(
       {.nodes = 3, .simulation = {.latency = 2e-3, .bytes_per_second = 2e7, .speeds = {1, 0.5, 1}}},
       micro_batch_program({.batches = 20})));
@@ -24,7 +24,7 @@ TEST(RunProfile, It_has_the_speeds_and_the_link_of_the_run) {
   EXPECT_NEAR(profile.link.value().bytes_per_second, 2e7, 4e6);
 }
 
-TEST(RunProfile, The_throughput_of_one_node_is_that_of_its_computing) {
+TEST(RunProfile, The_throughput_of_a_single_node_follows_from_its_computing_time) {
   const RunProfile profile =
       profile_of(simulate_and_record({}, micro_batch_program({.batches = 20})));
   const double expected =
@@ -33,7 +33,7 @@ TEST(RunProfile, The_throughput_of_one_node_is_that_of_its_computing) {
   EXPECT_FALSE(profile.link);
 }
 
-TEST(RunProfile, It_has_the_length_of_an_epoch_if_one_was_completed) {
+TEST(RunProfile, The_profile_has_the_length_of_an_epoch_if_one_was_completed) {
   const auto steps_per_epoch = [](const std::string& scheme, int epochs) {
     const Config config{.nodes = 3, .scheme = scheme, .simulation = {.speeds = {1, 0.2, 1}}};
     return profile_of(
@@ -47,7 +47,7 @@ TEST(RunProfile, It_has_the_length_of_an_epoch_if_one_was_completed) {
   EXPECT_EQ(steps_per_epoch("", 0), 0);
 }
 
-TEST(RunProfile, The_bytes_show_the_precision_of_the_sums) {
+TEST(RunProfile, The_precision_of_the_sums_is_inferred_from_the_traffic) {
   const auto run = simulate_and_record(
       {.nodes = 2}, micro_batch_program({.batches = 20, .precision = SumPrecision::float32}));
   EXPECT_EQ(profile_of(run).precision, SumPrecision::float32);

@@ -10,12 +10,13 @@
 namespace hemiola::whatif {
 namespace {
 
-// Four nodes at 200 Mbit/s, one of which is slow, as a question and as a simulation.
+// Four nodes at 200 Mbit/s, one of which is slow. on_other_machines() configures a simulation of
+// the same machines.
 const Question kOtherMachines{
     .nodes = 4, .bytes_per_second = 25e6, .latency = 1e-3, .slow_nodes = {{2, 2.0}}};
 
-// The time of a short epoch depends much on how many micro-batches the slow node gets near its end,
-// which small differences in timing decide.
+// The duration of a short epoch depends strongly on how many micro-batches the slow node gets near
+// its end, and that is decided by small differences in timing.
 constexpr double kToleranceForShortEpochs = 0.15;
 
 Config on_other_machines(const std::string& scheme, const Answer& answer) {
@@ -28,8 +29,8 @@ Config on_other_machines(const std::string& scheme, const Answer& answer) {
   return config;
 }
 
-void expect_true_predictions(const Config& base, const std::function<void(Run&)>& program,
-                             double tolerance = 0.1) {
+void expect_accurate_predictions(const Config& base, const std::function<void(Run&)>& program,
+                                 double tolerance = 0.1) {
   const Answer answer = what_if(simulate_and_record(base, program), kOtherMachines);
   ASSERT_GE(answer.ranking.size(), 3U);
   for (const auto& [scheme, predicted] : answer.ranking) {
@@ -42,28 +43,28 @@ void expect_true_predictions(const Config& base, const std::function<void(Run&)>
   }
 }
 
-TEST(WhatIf, It_predicts_every_scheme_for_a_program_with_micro_batches) {
-  expect_true_predictions({.nodes = 2}, micro_batch_program({.batches = 70}));
+TEST(WhatIf, Every_scheme_is_predicted_for_a_program_with_micro_batches) {
+  expect_accurate_predictions({.nodes = 2}, micro_batch_program({.batches = 70}));
 }
 
-TEST(WhatIf, It_predicts_every_scheme_for_a_program_with_a_replica) {
-  expect_true_predictions({.nodes = 2, .scheme = "allreduce"}, replica_program(300));
+TEST(WhatIf, Every_scheme_is_predicted_for_a_program_with_a_replica) {
+  expect_accurate_predictions({.nodes = 2, .scheme = "allreduce"}, replica_program(300));
 }
 
-TEST(WhatIf, It_predicts_every_scheme_for_a_program_with_a_table) {
-  expect_true_predictions({.nodes = 2, .scheme = "bsp"}, table_program);
+TEST(WhatIf, Every_scheme_is_predicted_for_a_program_with_a_table) {
+  expect_accurate_predictions({.nodes = 2, .scheme = "bsp"}, table_program);
 }
 
-TEST(WhatIf, It_predicts_every_scheme_for_short_epochs) {
-  expect_true_predictions({.nodes = 2}, micro_batch_program({.batches = 10, .epochs = 8}),
-                          kToleranceForShortEpochs);
+TEST(WhatIf, Every_scheme_is_predicted_for_short_epochs) {
+  expect_accurate_predictions({.nodes = 2}, micro_batch_program({.batches = 10, .epochs = 8}),
+                              kToleranceForShortEpochs);
 }
 
-TEST(WhatIf, It_predicts_every_scheme_for_short_epochs_of_a_replica) {
-  expect_true_predictions({.nodes = 2, .scheme = "allreduce"}, replica_program(100, 5));
+TEST(WhatIf, Every_scheme_is_predicted_for_short_epochs_of_a_replica) {
+  expect_accurate_predictions({.nodes = 2, .scheme = "allreduce"}, replica_program(100, 5));
 }
 
-TEST(WhatIf, It_predicts_short_and_long_epochs_only_if_it_replays_their_ends) {
+TEST(WhatIf, Predictions_for_short_and_long_epochs_are_accurate_only_if_their_ends_are_replayed) {
   // Sending the model takes as long as several batches, which diloco hides except at the end of an
   // epoch. The longer epochs are too long to be simulated as a whole.
   for (const auto& [batches, bytes_per_second] : {std::pair(10U, 5e6), std::pair(200U, 2.5e5)}) {
@@ -85,8 +86,8 @@ TEST(WhatIf, It_predicts_short_and_long_epochs_only_if_it_replays_their_ends) {
   }
 }
 
-TEST(WhatIf, It_learns_from_the_record_what_messages_cost_the_processor) {
-  const auto on = [](int nodes) {
+TEST(WhatIf, The_processor_cost_of_messages_is_learned_from_the_run_record) {
+  const auto run_on_nodes = [](int nodes) {
     const Simulation slow_processors{.bytes_per_second = 1e12,
                                      .seconds_per_message = 50e-6,
                                      .ns_per_byte = 5,
@@ -94,11 +95,11 @@ TEST(WhatIf, It_learns_from_the_record_what_messages_cost_the_processor) {
     return simulate_and_record({.nodes = nodes, .simulation = slow_processors},
                                micro_batch_program({.batches = 20}));
   };
-  record::RunRecord base = on(2);
+  record::RunRecord base = run_on_nodes(2);
   // On one machine, the time that messages take cannot be blamed on the link.
   for (record::ProcessRecord& process : base.processes) process.uses_network = false;
   const Answer answer = what_if(base, {.nodes = 6});
-  const double truth = profile_of(on(6)).measured.examples_per_second;
+  const double truth = profile_of(run_on_nodes(6)).measured.examples_per_second;
   const auto error_with = [&](const Costs& costs) {
     const Throughput found = replay(answer.profile, {"exact"}, answer.machines, costs);
     return std::abs(found.examples_per_second / truth - 1);

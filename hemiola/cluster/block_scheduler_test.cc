@@ -20,7 +20,7 @@ std::shared_ptr<const BlockPlan> grid(uint32_t rows, uint32_t columns) {
   return plan;
 }
 
-std::shared_ptr<const BlockPlan> loose(uint32_t blocks) {
+std::shared_ptr<const BlockPlan> ungrouped_plan(uint32_t blocks) {
   auto plan = std::make_shared<BlockPlan>();
   plan->blocks.resize(blocks);
   return plan;
@@ -28,9 +28,10 @@ std::shared_ptr<const BlockPlan> loose(uint32_t blocks) {
 
 using Assign = std::function<std::optional<uint32_t>(WorkerId, uint32_t pass)>;
 
-// Workers of random speed work through the passes. Returns the first violation, or "".
-std::string play(const Assign& assign, uint32_t blocks, uint32_t workers, uint32_t passes,
-                 uint64_t seed) {
+// Workers request blocks in random order until all have finished the passes. Returns the first
+// violation of an invariant, or "".
+std::string first_violation_in_passes(const Assign& assign, uint32_t blocks, uint32_t workers,
+                                      uint32_t passes, uint64_t seed) {
   Random random(seed);
   Invariants invariants;
   std::vector<uint32_t> pass(workers);
@@ -43,8 +44,8 @@ std::string play(const Assign& assign, uint32_t blocks, uint32_t workers, uint32
       left -= ++p == passes;
       continue;
     }
-    const std::string broken = invariants.given(worker, p, *block);
-    if (!broken.empty()) return broken;
+    const std::string violation = invariants.given(worker, p, *block);
+    if (!violation.empty()) return violation;
   }
   for (uint32_t p = 0; p < passes; ++p) {
     const auto assigned = invariants.assigned().find(p);
@@ -54,7 +55,7 @@ std::string play(const Assign& assign, uint32_t blocks, uint32_t workers, uint32
   return "";
 }
 
-// Returns the requests per worker in a pass over a grid whose size suits the job.
+// Returns the number of requests per worker in one pass over a grid that grows with the job.
 double requests_for_grid(uint32_t workers, bool workers_reserve_columns) {
   BlockPlan plan = *grid(2 * workers, 3 * workers);
   plan.workers_reserve_columns = workers_reserve_columns;
@@ -76,7 +77,7 @@ TEST(BlockScheduler, With_stripes_a_worker_needs_no_more_requests_in_a_larger_jo
 }
 
 TEST(BlockScheduler, A_worker_gets_several_blocks_at_once_but_the_last_ones_singly) {
-  for (const auto& plan : {loose(400), grid(20, 20)}) {
+  for (const auto& plan : {ungrouped_plan(400), grid(20, 20)}) {
     BlockScheduler scheduler(plan, 2, 1);
     std::multiset<uint32_t> assigned;
     for (uint32_t turn = 0; scheduler.any_left(0); ++turn) {
@@ -94,13 +95,15 @@ TEST(BlockScheduler, Each_block_is_given_once_per_pass_whatever_the_schedule) {
     Random random(seed);
     const auto plan = random.chance(0.7) ? grid(1 + static_cast<uint32_t>(random.below(6)),
                                                 1 + static_cast<uint32_t>(random.below(6)))
-                                         : loose(static_cast<uint32_t>(random.below(40)));
+                                         : ungrouped_plan(static_cast<uint32_t>(random.below(40)));
     const auto workers = static_cast<uint32_t>(1 + random.below(6));
     BlockScheduler scheduler(plan, workers, 1 + static_cast<uint32_t>(seed % 3));
     const Assign assign = [&](WorkerId w, uint32_t p) {
       return scheduler.next(w, p, mix(seed, p));
     };
-    EXPECT_EQ(play(assign, static_cast<uint32_t>(plan->blocks.size()), workers, 3, seed), "")
+    EXPECT_EQ(first_violation_in_passes(assign, static_cast<uint32_t>(plan->blocks.size()), workers,
+                                        3, seed),
+              "")
         << "seed " << seed;
   }
 }
@@ -116,7 +119,7 @@ TEST(BlockScheduler, A_scheduler_that_gives_a_block_twice_is_caught) {
     if (block) last = block;
     return block;
   };
-  EXPECT_NE(play(assign, 9, 2, 3, 1), "");
+  EXPECT_NE(first_violation_in_passes(assign, 9, 2, 3, 1), "");
 }
 
 TEST(BlockScheduler, A_scheduler_that_forgets_a_block_is_caught) {
@@ -126,7 +129,7 @@ TEST(BlockScheduler, A_scheduler_that_forgets_a_block_is_caught) {
     const auto block = scheduler.next(w, p, 1);
     return ++count == 5 ? scheduler.next(w, p, 1) : block;
   };
-  EXPECT_NE(play(assign, 9, 2, 3, 1), "");
+  EXPECT_NE(first_violation_in_passes(assign, 9, 2, 3, 1), "");
 }
 
 TEST(BlockScheduler, Workers_on_a_larger_grid_rarely_share_a_row_or_column) {
@@ -134,31 +137,31 @@ TEST(BlockScheduler, Workers_on_a_larger_grid_rarely_share_a_row_or_column) {
   const auto plan = grid(8, 8);
   BlockScheduler scheduler(plan, workers, workers);
   Random random(3);
-  std::vector<std::optional<uint32_t>> hand(workers);
+  std::vector<std::optional<uint32_t>> held(workers);
   size_t kept_row = 0;
-  size_t clashes = 0;  // blocks given while one that shares rows was in use
+  size_t clashes = 0;  // blocks assigned while their row or column was in use
   for (uint32_t pass = 0; pass < 10; ++pass) {
     for (int i = 0; i < 64; ++i) {
       const auto w = static_cast<uint32_t>(random.below(workers));
-      const auto before = std::exchange(hand[w], std::nullopt);
+      const auto before = std::exchange(held[w], std::nullopt);
       const BlockSpec mine = plan->blocks[*scheduler.next(WorkerId{w}, pass, 5)];
       kept_row += before && plan->blocks[*before].row_group == mine.row_group;
-      clashes += std::any_of(hand.begin(), hand.end(), [&](const auto& other) {
+      clashes += std::any_of(held.begin(), held.end(), [&](const auto& other) {
         return other && (plan->blocks[*other].row_group == mine.row_group ||
                          plan->blocks[*other].column_group == mine.column_group);
       });
-      hand[w] = mine.row_group * 8 + mine.column_group;
+      held[w] = mine.row_group * 8 + mine.column_group;
     }
     for (uint32_t w = 0; w < workers; ++w) scheduler.next(WorkerId{w}, pass, 5);
-    hand.assign(workers, std::nullopt);
+    held.assign(workers, std::nullopt);
   }
   EXPECT_LE(clashes, 640u / 10);
   EXPECT_GE(kept_row, 400u);
 }
 
-TEST(BlockScheduler, Blocks_without_groups_go_in_shuffled_order_that_depends_on_the_seed) {
+TEST(BlockScheduler, Blocks_without_groups_are_assigned_in_an_order_that_depends_on_the_seed) {
   const auto order = [](uint64_t seed, uint32_t pass) {
-    BlockScheduler scheduler(loose(50), 1, 1);
+    BlockScheduler scheduler(ungrouped_plan(50), 1, 1);
     std::vector<uint32_t> blocks;
     while (const auto b = scheduler.next(WorkerId{0}, pass, mix(seed, pass))) blocks.push_back(*b);
     return blocks;
@@ -176,12 +179,12 @@ TEST(BlockScheduler, No_more_workers_get_blocks_of_a_grid_than_it_has_columns) {
       EXPECT_TRUE(!block || worker.value < 5);
       return block;
     };
-    EXPECT_EQ(play(assign, 32 * 5, 32, 6, seed), "");
+    EXPECT_EQ(first_violation_in_passes(assign, 32 * 5, 32, 6, seed), "");
   }
 }
 
-TEST(BlockScheduler, Blocks_stay_with_their_node_unless_that_is_slow) {
-  BlockPlan plan = *loose(60);
+TEST(BlockScheduler, Blocks_stay_with_their_node_unless_that_node_is_slow) {
+  BlockPlan plan = *ungrouped_plan(60);
   plan.stays = true;
   BlockScheduler scheduler(std::make_shared<const BlockPlan>(plan), 6, 2);
   for (uint32_t turn = 0; turn < 2 * 60; ++turn) {
@@ -194,8 +197,8 @@ TEST(BlockScheduler, Blocks_stay_with_their_node_unless_that_is_slow) {
   EXPECT_FALSE(scheduler.any_left(2));
 }
 
-TEST(BlockScheduler, Blocks_of_a_plan_in_order_are_assigned_and_shared_out_in_order) {
-  BlockPlan plan = *loose(50);
+TEST(BlockScheduler, An_in_order_plan_keeps_its_order_under_dynamic_and_fixed_assignment) {
+  BlockPlan plan = *ungrouped_plan(50);
   plan.in_order = true;
   BlockScheduler scheduler(std::make_shared<const BlockPlan>(plan), 2, 2);
   for (uint32_t pass = 0; pass < 2; ++pass) {
@@ -207,7 +210,7 @@ TEST(BlockScheduler, Blocks_of_a_plan_in_order_are_assigned_and_shared_out_in_or
 }
 
 TEST(BlockScheduler, A_pass_that_is_over_stays_over) {
-  BlockScheduler scheduler(loose(2), 2, 1);
+  BlockScheduler scheduler(ungrouped_plan(2), 2, 1);
   EXPECT_TRUE(scheduler.next(WorkerId{0}, 0, 1));
   EXPECT_TRUE(scheduler.next(WorkerId{1}, 0, 1));
   EXPECT_FALSE(scheduler.next(WorkerId{0}, 0, 1));
@@ -216,7 +219,7 @@ TEST(BlockScheduler, A_pass_that_is_over_stays_over) {
   EXPECT_FALSE(scheduler.next(WorkerId{0}, 0, 1));
 }
 
-TEST(BlockScheduler, Fixed_shares_are_a_partition_with_an_order_per_pass) {
+TEST(BlockScheduler, Fixed_shares_partition_the_blocks_and_their_order_varies_between_passes) {
   std::set<uint32_t> seen;
   for (uint32_t w = 0; w < 3; ++w) {
     for (uint32_t b : fixed_share(20, 7, 1, WorkerId{w}, 3)) {
@@ -228,7 +231,7 @@ TEST(BlockScheduler, Fixed_shares_are_a_partition_with_an_order_per_pass) {
   EXPECT_NE(fixed_share(20, 7, 1, WorkerId{0}, 1), fixed_share(20, 8, 2, WorkerId{0}, 1));
 }
 
-TEST(BlockScheduler, Plans_differ_by_hash_when_anything_differs) {
+TEST(BlockScheduler, Different_plans_have_different_hashes) {
   BlockPlan plan = *grid(2, 2);
   const uint64_t hash = hash_of(plan);
   EXPECT_EQ(hash_of(*grid(2, 2)), hash);

@@ -19,8 +19,9 @@ class CoordinatorTest : public testing::Test {
     coordinator_.begin(now_);
   }
 
-  // Its answers, one text per message: "1: start". A membership is in force at once.
-  std::vector<std::string> take() {
+  // Returns the messages that the coordinator has sent, each as its receiver and a description,
+  // such as "1: start". A membership among them is put in force at once.
+  std::vector<std::string> take_sent() {
     std::vector<std::string> all;
     std::optional<Membership> membership;
     for (const auto& s : out_.sends) {
@@ -32,24 +33,24 @@ class CoordinatorTest : public testing::Test {
     return all;
   }
 
-  std::vector<std::string> tell(uint32_t from, Kind kind, Bytes body) {
+  std::vector<std::string> deliver(uint32_t from, Kind kind, Bytes body) {
     coordinator_.on_message({NodeId{from}, NodeId{0}, Generation{1}, kind, std::move(body)}, now_,
                             out_);
-    return take();
+    return take_sent();
   }
 
   std::vector<std::string> join(uint32_t node, uint64_t instance) {
     Join join;
     join.rank = NodeId{node}, join.nodes = 2, join.workers = 1, join.instance = instance;
     join.address = "tcp:x" + std::to_string(instance) + ":1";
-    return tell(node, Kind::join, join.encode());
+    return deliver(node, Kind::join, join.encode());
   }
 
-  void run() {
+  void start_job() {
     join(0, 1);
     join(1, 2);
-    tell(0, Kind::ready, Ready{}.encode());
-    tell(1, Kind::ready, Ready{}.encode());
+    deliver(0, Kind::ready, Ready{}.encode());
+    deliver(1, Kind::ready, Ready{}.encode());
   }
 
   using Lines = std::vector<std::string>;
@@ -60,102 +61,103 @@ class CoordinatorTest : public testing::Test {
   Coordinator coordinator_{options_};
 };
 
-TEST_F(CoordinatorTest, A_second_process_of_one_rank_is_refused_by_its_instance) {
+TEST_F(CoordinatorTest, A_second_process_with_the_same_rank_is_refused) {
   join(1, 2);
   EXPECT_EQ(join(1, 3), Lines{"1: end refused: two processes claim to be node 1: the one at "
                               "tcp:x2:1 was first, the one at tcp:x3:1 is refused"});
 }
 
-TEST_F(CoordinatorTest, Who_joins_after_the_membership_came_too_late) {
-  run();
+TEST_F(CoordinatorTest, A_new_process_that_joins_after_the_start_is_refused) {
+  start_job();
   EXPECT_EQ(join(1, 3), Lines{"1: end refused: node 1 came too late: the job has started without "
                               "that process"});
 }
 
-TEST_F(CoordinatorTest, The_start_waits_for_the_last_to_be_ready) {
+TEST_F(CoordinatorTest, Work_starts_only_when_all_nodes_are_ready) {
   join(0, 1);
   EXPECT_EQ(join(1, 2).size(), 2u);  // the membership, to both
-  EXPECT_EQ(tell(1, Kind::ready, Ready{}.encode()), Lines{});
-  EXPECT_EQ(tell(1, Kind::ready, Ready{}.encode()), Lines{});
-  EXPECT_EQ(tell(0, Kind::ready, Ready{}.encode()), (Lines{"0: start", "1: start"}));
+  EXPECT_EQ(deliver(1, Kind::ready, Ready{}.encode()), Lines{});
+  EXPECT_EQ(deliver(1, Kind::ready, Ready{}.encode()), Lines{});
+  EXPECT_EQ(deliver(0, Kind::ready, Ready{}.encode()), (Lines{"0: start", "1: start"}));
 }
 
-TEST_F(CoordinatorTest, Who_never_gets_ready_is_named) {
+TEST_F(CoordinatorTest, A_node_that_never_gets_ready_is_named_when_the_job_fails) {
   join(0, 1);
   join(1, 2);
-  tell(0, Kind::ready, Ready{}.encode());
+  deliver(0, Kind::ready, Ready{}.encode());
   now_ = now_ + seconds(61);
   coordinator_.on_tick(now_, out_);
-  EXPECT_EQ(take(),
+  EXPECT_EQ(take_sent(),
             Lines{"1: end failed: node 1 has no connection to all other nodes: waited 60 s"});
 }
 
-TEST_F(CoordinatorTest, A_worker_of_another_node_is_nonsense_and_so_is_an_unreadable_message) {
-  run();
-  EXPECT_EQ(tell(1, Kind::finished, Finished{WorkerId{0}}.encode()),
+TEST_F(CoordinatorTest, Reporting_the_end_of_a_worker_of_another_node_fails_the_job) {
+  start_job();
+  EXPECT_EQ(deliver(1, Kind::finished, Finished{WorkerId{0}}.encode()),
             Lines{"1: end failed: node 1 sent the end of another node's worker"});
 }
 
 TEST_F(CoordinatorTest, An_unreadable_message_ends_the_job) {
-  run();
-  EXPECT_EQ(tell(1, Kind::want_block, Bytes::copy_of("abc")),
+  start_job();
+  EXPECT_EQ(deliver(1, Kind::want_block, Bytes::copy_of("abc")),
             Lines{"1: end failed: node 1 sent a message that makes no sense"});
 }
 
-TEST_F(CoordinatorTest, Strangers_change_nothing) {
+TEST_F(CoordinatorTest, Messages_from_nodes_that_have_not_joined_are_ignored) {
   join(0, 1);
-  EXPECT_EQ(tell(7, Kind::ready, Ready{}.encode()), Lines{});
-  EXPECT_EQ(tell(1, Kind::join, Bytes::copy_of("abc")), Lines{});
-  EXPECT_EQ(tell(1, Kind::failed, Failed{Failed::What::lost, 0, "x"}.encode()), Lines{});
+  EXPECT_EQ(deliver(7, Kind::ready, Ready{}.encode()), Lines{});
+  EXPECT_EQ(deliver(1, Kind::join, Bytes::copy_of("abc")), Lines{});
+  EXPECT_EQ(deliver(1, Kind::failed, Failed{Failed::What::lost, 0, "x"}.encode()), Lines{});
 }
 
-TEST_F(CoordinatorTest, The_first_failure_gives_the_reason) {
-  run();
-  EXPECT_EQ(tell(1, Kind::failed, Failed{Failed::What::worker, 1, "first"}.encode()),
+TEST_F(CoordinatorTest, The_first_failure_is_reported_as_the_reason_for_the_end) {
+  start_job();
+  EXPECT_EQ(deliver(1, Kind::failed, Failed{Failed::What::worker, 1, "first"}.encode()),
             Lines{"1: end failed: node 1, worker 1: first"});
-  EXPECT_EQ(tell(0, Kind::failed, Failed{Failed::What::worker, 0, "second"}.encode()), Lines{});
-  EXPECT_EQ(tell(1, Kind::finished, Finished{kNoWorker}.encode()),
+  EXPECT_EQ(deliver(0, Kind::failed, Failed{Failed::What::worker, 0, "second"}.encode()), Lines{});
+  EXPECT_EQ(deliver(1, Kind::finished, Finished{kNoWorker}.encode()),
             Lines{"0: end failed: node 1, worker 1: first"});
 }
 
-TEST_F(CoordinatorTest, The_host_ends_after_a_second_when_another_does_not_answer) {
-  run();
-  tell(0, Kind::failed, Failed{Failed::What::worker, 0, "x"}.encode());
+TEST_F(CoordinatorTest, The_leader_ends_after_a_second_if_a_node_does_not_confirm_the_end) {
+  start_job();
+  deliver(0, Kind::failed, Failed{Failed::What::worker, 0, "x"}.encode());
   now_ = now_ + milliseconds(900);
   coordinator_.on_tick(now_, out_);
-  EXPECT_EQ(take(), Lines{"1: end failed: node 0, worker 0: x"});  // the first may have been lost
+  EXPECT_EQ(take_sent(),
+            Lines{"1: end failed: node 0, worker 0: x"});  // the first may have been lost
   now_ = now_ + milliseconds(200);
   coordinator_.on_tick(now_, out_);
-  EXPECT_EQ(take(), Lines{"0: end failed: node 0, worker 0: x"});
+  EXPECT_EQ(take_sent(), Lines{"0: end failed: node 0, worker 0: x"});
 }
 
-// With a membership store the answer to the first membership may come after the end.
-TEST_F(CoordinatorTest, Who_has_ended_the_job_does_not_lead_it_again) {
-  run();
-  tell(0, Kind::failed, Failed{Failed::What::worker, 0, "x"}.encode());
+// A membership store may confirm the first membership only after the job has ended.
+TEST_F(CoordinatorTest, A_coordinator_that_has_ended_the_job_does_not_lead_it_again) {
+  start_job();
+  deliver(0, Kind::failed, Failed{Failed::What::worker, 0, "x"}.encode());
   const Membership membership{
       Generation{1}, {{NodeId{0}, "a", 1, WorkerId{0}, 1}, {NodeId{1}, "b", 1, WorkerId{1}, 2}}};
   coordinator_.lead(membership, {}, now_, out_);
-  EXPECT_EQ(take(), Lines{});
-  EXPECT_EQ(tell(1, Kind::finished, Finished{kNoWorker}.encode()),
+  EXPECT_EQ(take_sent(), Lines{});
+  EXPECT_EQ(deliver(1, Kind::finished, Finished{kNoWorker}.encode()),
             Lines{"0: end failed: node 0, worker 0: x"});
 }
 
-// Three nodes in a job that survives losses. accept() plays the membership store.
-class GoingOn : public CoordinatorTest {
+// Three nodes in a job that survives failures. accept() plays the membership store.
+class ElasticJobTest : public CoordinatorTest {
  protected:
-  GoingOn() {
+  ElasticJobTest() {
     options_.nodes = 3;
     options_.survives_failures = true;
     options_.membership_storage = MembershipStorage::store;
-    for (uint32_t n = 0; n < 3; ++n) come(n, 10 + n);
+    for (uint32_t n = 0; n < 3; ++n) ask_to_join(n, 10 + n);
   }
   void start() {
     accept();
     all_ready({0, 1, 2});
   }
 
-  void come(uint32_t node, uint64_t instance) {
+  void ask_to_join(uint32_t node, uint64_t instance) {
     Join join;
     join.rank = NodeId{node}, join.nodes = 3, join.workers = 1, join.instance = instance;
     join.address = "tcp:x" + std::to_string(instance) + ":1";
@@ -191,7 +193,7 @@ class GoingOn : public CoordinatorTest {
     return text;
   }
   void all_ready(std::initializer_list<uint32_t> nodes) {
-    Ready ready;  // of nodes that have worked
+    Ready ready;  // its history shows that work has already begun
     ready.progress_log.history().begun(Membership{Generation{1}, {{NodeId{0}, "", 1, {}, 10}}}, 0,
                                        0, {});
     for (const uint32_t n : nodes) send(n, Kind::ready, ready.encode());
@@ -204,7 +206,7 @@ class GoingOn : public CoordinatorTest {
   }
 };
 
-TEST_F(GoingOn, A_node_whose_link_came_back_stays_but_all_start_again_under_a_new_membership) {
+TEST_F(ElasticJobTest, A_node_whose_link_returns_stays_but_a_new_membership_is_still_proposed) {
   start();
   lose(1);  // the membership store does not answer yet
   coordinator_.exclude({}, now_, out_);
@@ -213,19 +215,19 @@ TEST_F(GoingOn, A_node_whose_link_came_back_stays_but_all_start_again_under_a_ne
   EXPECT_EQ(accept(), "");
 }
 
-TEST_F(GoingOn, A_leader_without_a_quorum_neither_admits_nor_drops_anybody) {
+TEST_F(ElasticJobTest, A_leader_without_a_quorum_neither_admits_nor_removes_nodes) {
   options_.max_nodes = 4;
   accept();
   coordinator_.hold_membership();
   for (int i = 0; i < 100; ++i) wait(seconds(1));
   all_ready({0, 1, 2});
-  come(3, 13);
+  ask_to_join(3, 13);
   EXPECT_TRUE(out_.proposals.empty());
   coordinator_.exclude({}, now_, out_);
   EXPECT_EQ(accept(), "0.10 1.11 2.12 3.13");
 }
 
-TEST_F(GoingOn, Rows_that_were_reset_end_the_job_unless_that_is_allowed) {
+TEST_F(ElasticJobTest, Rows_that_were_reset_end_the_job_unless_that_is_allowed) {
   for (const bool allowed : {true, false}) {
     options_.allow_row_reset = allowed;
     if (!allowed) lose(2);
@@ -238,7 +240,7 @@ TEST_F(GoingOn, Rows_that_were_reset_end_the_job_unless_that_is_allowed) {
   EXPECT_EQ(exit_status({.ok = end->ok, .early = end->early}), kAgainStatus);
 }
 
-TEST_F(GoingOn, A_node_that_may_wait_leaves_only_when_enough_others_stay) {
+TEST_F(ElasticJobTest, A_node_that_may_wait_leaves_only_when_enough_others_stay) {
   options_.min_nodes = 2;
   start();
   send(1, Kind::ask_leave, AskLeave{.may_wait = true}.encode());
@@ -248,14 +250,14 @@ TEST_F(GoingOn, A_node_that_may_wait_leaves_only_when_enough_others_stay) {
   wait(seconds(5));
   EXPECT_TRUE(out_.proposals.empty());
   EXPECT_FALSE(coordinator_.waits(now_).shutting_down);
-  come(2, 20);
+  ask_to_join(2, 20);
   EXPECT_EQ(accept(), "0.10 1.11 2.20");
   all_ready({0, 1, 2});
   wait(seconds(1));
   EXPECT_EQ(accept(), "0.10 2.20");
 }
 
-TEST_F(GoingOn, A_node_leaves_only_after_all_members_have_been_heard_since_it_asked) {
+TEST_F(ElasticJobTest, A_node_leaves_only_after_all_members_have_been_heard_since_it_asked) {
   start();
   const Instant before = now_;
   now_ = now_ + milliseconds(1);
@@ -266,7 +268,7 @@ TEST_F(GoingOn, A_node_leaves_only_after_all_members_have_been_heard_since_it_as
   EXPECT_EQ(accept(), "1.11 2.12");
 }
 
-TEST_F(GoingOn, A_node_that_is_being_preempted_ends_the_job_if_too_few_would_stay) {
+TEST_F(ElasticJobTest, A_node_that_is_being_preempted_ends_the_job_if_too_few_would_stay) {
   options_.min_nodes = 3;
   start();
   send(1, Kind::ask_leave, AskLeave{}.encode());
@@ -274,39 +276,39 @@ TEST_F(GoingOn, A_node_that_is_being_preempted_ends_the_job_if_too_few_would_sta
   EXPECT_TRUE(coordinator_.waits(now_).shutting_down);
 }
 
-TEST_F(GoingOn, A_pass_is_not_closed_with_one_whose_words_may_be_lost) {
+TEST_F(ElasticJobTest, A_sum_is_not_completed_with_a_node_whose_messages_may_have_been_lost) {
   start();
-  const auto closes = [&](uint32_t node) {
+  const auto completes_sum = [&](uint32_t node) {
     send(node, Kind::reduce_part, ReducePart{WorkerId{node}, 0, 0, {1.0}, false}.encode());
     return std::any_of(out_.sends.begin(), out_.sends.end(),
                        [](const auto& s) { return s.kind == Kind::reduce_sum; });
   };
   lose(2);  // and its link works again before the membership store has answered
-  EXPECT_FALSE(closes(0) || closes(1) || closes(2));
+  EXPECT_FALSE(completes_sum(0) || completes_sum(1) || completes_sum(2));
   EXPECT_EQ(accept(), "0.10 1.11");
   all_ready({0, 1});
-  EXPECT_FALSE(closes(0));
-  EXPECT_TRUE(closes(1));
+  EXPECT_FALSE(completes_sum(0));
+  EXPECT_TRUE(completes_sum(1));
 }
 
-TEST_F(GoingOn, A_process_that_waits_to_come_in_may_be_followed_by_another) {
+TEST_F(ElasticJobTest, A_process_that_waits_to_join_can_be_replaced_by_a_newer_one) {
   start();
   lose(2);
   EXPECT_EQ(accept(), "0.10 1.11");
-  come(2, 20);
-  come(2, 21);
+  ask_to_join(2, 20);
+  ask_to_join(2, 21);
   EXPECT_FALSE(ended());
   all_ready({0, 1});
   EXPECT_EQ(accept(), "0.10 1.11 2.21");
 }
 
-TEST_F(GoingOn, All_are_here_and_only_the_store_is_missing_which_is_not_the_end) {
+TEST_F(ElasticJobTest, The_job_does_not_time_out_while_it_waits_only_for_the_membership_store) {
   for (int i = 0; i < 100; ++i) wait(seconds(1));
   EXPECT_FALSE(ended());
   EXPECT_EQ(accept(), "0.10 1.11 2.12");
 }
 
-TEST_F(GoingOn, When_nobody_gets_ready_the_newest_is_sent_away_and_not_the_job) {
+TEST_F(ElasticJobTest, If_no_node_gets_ready_the_newest_is_removed_and_the_job_continues) {
   accept();
   wait(options_.join_timeout);
   EXPECT_FALSE(ended());

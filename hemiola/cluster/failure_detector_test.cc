@@ -9,12 +9,12 @@ constexpr NodeId kPeer{2};
 
 Instant at(double s) { return Instant{} + seconds(s); }
 
-TEST(FailureDetector, A_short_silence_is_nothing) {
+TEST(FailureDetector, A_short_silence_causes_no_warning) {
   const ClusterOptions o;
   EXPECT_EQ(judge_silence(kPeer, {at(10), {}}, at(12.9), o).what, Silence::none);
 }
 
-TEST(FailureDetector, A_silence_is_told_of_after_3_s_and_again_10_s_later) {
+TEST(FailureDetector, A_silence_causes_a_warning_after_3_s_and_again_10_s_later) {
   const ClusterOptions o;
   const SilenceVerdict first = judge_silence(kPeer, {at(10), {}}, at(13.1), o);
   EXPECT_EQ(first.what, Silence::warn);
@@ -25,7 +25,7 @@ TEST(FailureDetector, A_silence_is_told_of_after_3_s_and_again_10_s_later) {
             "node 2 is silent for 13.1 s: waiting for it");
 }
 
-TEST(FailureDetector, The_end_comes_at_the_limit_only_when_asked_for) {
+TEST(FailureDetector, Reaching_the_silence_limit_is_a_failure_only_if_the_options_say_so) {
   ClusterOptions o;
   o.silence_limit = seconds(5);
   EXPECT_EQ(judge_silence(kPeer, {at(0), seconds(3)}, at(9), o).what, Silence::none);
@@ -54,7 +54,7 @@ std::optional<FailureDetector::Finding> watch(FailureDetector& detector, double 
   return std::nullopt;
 }
 
-TEST(FailureDetector, Where_the_job_continues_the_limit_follows_what_is_usual) {
+TEST(FailureDetector, The_limit_for_removing_a_peer_adapts_to_its_longest_heartbeat_gap) {
   ClusterOptions o;
   o.on_silence = OnSilence::remove;
   const auto limit = [&](Duration longest) {
@@ -67,12 +67,12 @@ TEST(FailureDetector, Where_the_job_continues_the_limit_follows_what_is_usual) {
   EXPECT_NEAR(limit(seconds(100)), 30, 0.15);
   FailureDetector detector(o);
   detector.watch(kPeer, at(0));
-  detector.heard(kPeer, at(1.5));  // once, it was held up
+  detector.heard(kPeer, at(1.5));  // one late heartbeat
   detector.judge(at(1.5));
   EXPECT_TRUE(detector.judge(at(1.75)).peers.empty());
 }
 
-TEST(FailureDetector, Who_comes_back_is_greeted_once) {
+TEST(FailureDetector, The_return_of_a_silent_peer_is_logged_once) {
   const ClusterOptions o;
   FailureDetector detector(o);
   detector.watch(kPeer, at(0));
@@ -91,7 +91,7 @@ TEST(FailureDetector, A_forgotten_peer_is_not_judged) {
   EXPECT_FALSE(detector.heard(kPeer, at(20)));
 }
 
-TEST(FailureDetector, Its_own_absence_is_nobodys_silence) {
+TEST(FailureDetector, A_pause_of_this_node_does_not_count_as_silence_of_its_peers) {
   const ClusterOptions o;
   FailureDetector detector(o);
   detector.watch(kPeer, at(0));

@@ -12,7 +12,8 @@
 namespace hemiola {
 namespace {
 
-// As matrix factorisation makes it: groups of users have the first numbers, then those of items.
+// A plan like that of matrix factorisation, in which the groups of users are numbered before the
+// groups of items.
 BlockPlan users_and_items(uint32_t users, uint32_t items) {
   BlockPlan plan;
   for (uint32_t b = 0; b < users * items; ++b) {
@@ -27,19 +28,19 @@ struct Moves {
   std::vector<size_t> blocks;   // by node
 };
 
-// Nodes with one worker each take turns, by their speed, for some passes. Each is given its blocks
-// one block early. Counts what happens in the last pass.
-Moves play(uint32_t users, uint32_t items, const std::vector<double>& speeds, int passes,
-           uint32_t min_examples_to_move = 0) {
+// Simulates nodes with one worker each, which request blocks in proportion to their speeds. A node
+// gets its next block before it has finished the previous one. Returns the counts of the last pass.
+Moves simulate_grid_passes(uint32_t users, uint32_t items, const std::vector<double>& speeds,
+                           int passes, uint32_t min_examples_to_move = 0) {
   BlockPlan plan = users_and_items(users, items);
   plan.min_examples_to_move = min_examples_to_move;
   const auto nodes = static_cast<uint32_t>(speeds.size());
   Grid grid(plan, nodes);
   std::vector<uint32_t> all(plan.blocks.size());
   std::iota(all.begin(), all.end(), 0U);
-  std::vector<uint32_t> at(users + items);
-  for (uint32_t g = 0; g < at.size(); ++g) at[g] = g % nodes;
-  std::vector<std::vector<uint32_t>> hand(nodes);
+  std::vector<uint32_t> node_of_group(users + items);
+  for (uint32_t g = 0; g < node_of_group.size(); ++g) node_of_group[g] = g % nodes;
+  std::vector<std::vector<uint32_t>> held(nodes);
   std::vector<double> busy(nodes);
   Moves moves;
   for (int pass = 0; pass < passes; ++pass) {
@@ -50,7 +51,7 @@ Moves play(uint32_t users, uint32_t items, const std::vector<double>& speeds, in
       const auto n =
           static_cast<uint32_t>(std::min_element(busy.begin(), busy.end()) - busy.begin());
       busy[n] += 1 / speeds[n];
-      std::vector<uint32_t>& own = hand[n];
+      std::vector<uint32_t>& own = held[n];
       const auto last = own.empty() ? std::nullopt : std::optional(own.back());
       for (const uint32_t b : own) grid.end_use(b);
       if (own.size() > 2) own.erase(own.begin());
@@ -59,34 +60,35 @@ Moves play(uint32_t users, uint32_t items, const std::vector<double>& speeds, in
       for (const uint32_t b : own) grid.use(b, NodeId{n});
       if (!taken) continue;
       const BlockSpec& block = plan.blocks[own.back()];
-      moves.users += std::exchange(at[block.row_group], n) != n;
-      moves.items += std::exchange(at[block.column_group], n) != n;
+      moves.users += std::exchange(node_of_group[block.row_group], n) != n;
+      moves.items += std::exchange(node_of_group[block.column_group], n) != n;
       ++moves.blocks[n], ++assigned;
       for (uint32_t other = 0; other < nodes; ++other) {
         moves.shared +=
-            other != n && std::any_of(hand[other].begin(), hand[other].end(), [&](uint32_t b) {
+            other != n && std::any_of(held[other].begin(), held[other].end(), [&](uint32_t b) {
               const BlockSpec& o = plan.blocks[b];
               return o.row_group == block.row_group || o.column_group == block.column_group;
             });
       }
     }
     for (uint32_t n = 0; n < nodes; ++n) {
-      for (const uint32_t b : std::exchange(hand[n], {})) grid.end_use(b);
+      for (const uint32_t b : std::exchange(held[n], {})) grid.end_use(b);
     }
   }
   return moves;
 }
 
-TEST(Grid, A_row_does_not_move_for_fewer_examples_than_that_costs) {
-  EXPECT_GT(play(12, 7, {1, 0.5}, 1).users, 0U);
-  for (const int passes : {1, 2}) EXPECT_EQ(play(12, 7, {1, 0.5}, passes, 300).users, 0U);
+TEST(Grid, A_row_does_not_move_if_it_has_too_few_examples_to_be_worth_the_cost) {
+  EXPECT_GT(simulate_grid_passes(12, 7, {1, 0.5}, 1).users, 0U);
+  for (const int passes : {1, 2})
+    EXPECT_EQ(simulate_grid_passes(12, 7, {1, 0.5}, passes, 300).users, 0U);
 }
 
 TEST(Grid, Users_stay_and_items_visit_each_node_about_once) {
   for (const uint32_t nodes : {2U, 4U, 8U, 16U}) {
     const uint32_t groups = std::max(21U, 3 * nodes + 1);
-    const Moves moves =
-        play((groups + nodes - 1) / nodes * nodes, groups, std::vector<double>(nodes, 1), 3);
+    const Moves moves = simulate_grid_passes((groups + nodes - 1) / nodes * nodes, groups,
+                                             std::vector<double>(nodes, 1), 3);
     EXPECT_EQ(moves.users, 0U) << nodes;
     EXPECT_LE(moves.items, groups * nodes) << nodes;
     EXPECT_LE(moves.shared, 5U) << nodes;
@@ -94,19 +96,20 @@ TEST(Grid, Users_stay_and_items_visit_each_node_about_once) {
 }
 
 TEST(Grid, A_slow_node_gets_fewer_blocks) {
-  const Moves moves = play(21, 21, {1, 1, 1, 0.25}, 3);
-  EXPECT_EQ(moves.blocks[3], 21U);  // a second row would take longer than 7 take the others
+  const Moves moves = simulate_grid_passes(21, 21, {1, 1, 1, 0.25}, 3);
+  // The slow node gets one row, because two would take it longer than seven take the others.
+  EXPECT_EQ(moves.blocks[3], 21U);
   EXPECT_LE(std::ranges::max(moves.blocks), 7U * 21);
 }
 
-TEST(Grid, A_node_that_is_too_slow_for_one_row_rests_ever_longer_and_tries_again) {
-  std::vector<int> worked;
+TEST(Grid, A_node_that_is_too_slow_for_one_row_is_retried_after_longer_and_longer_pauses) {
+  std::vector<int> passes_with_work;
   for (int passes = 1; passes <= 20; ++passes) {
-    const size_t blocks = play(8, 13, {1, 1, 1, 0.05}, passes).blocks[3];
-    EXPECT_LE(blocks, 3U);  // of 13 in a row: the others take the rest
-    if (blocks > 0) worked.push_back(passes);
+    const size_t blocks = simulate_grid_passes(8, 13, {1, 1, 1, 0.05}, passes).blocks[3];
+    EXPECT_LE(blocks, 3U);  // the other nodes take the rest of the row's 13 blocks
+    if (blocks > 0) passes_with_work.push_back(passes);
   }
-  EXPECT_EQ(worked, (std::vector{1, 3, 6, 11, 20}));
+  EXPECT_EQ(passes_with_work, (std::vector{1, 3, 6, 11, 20}));
 }
 
 // After a failure or a resume only a part of the pass is left. Node 0 has one block in it, and runs
@@ -129,7 +132,7 @@ TEST(Grid, The_rest_of_an_interrupted_pass_does_not_decide_who_gets_the_rows) {
   }
 }
 
-TEST(Grid, A_node_begins_with_the_rows_that_it_has) {
+TEST(Grid, A_node_starts_with_the_rows_whose_home_it_is) {
   BlockPlan plan = users_and_items(4, 7);
   plan.homes = {1, 1, 0, 0};
   std::vector<uint32_t> all(plan.blocks.size());
@@ -142,14 +145,14 @@ TEST(Grid, A_node_begins_with_the_rows_that_it_has) {
   }
 }
 
-TEST(Grid, Blocks_that_share_groups_come_when_no_others_are_left) {
+TEST(Grid, Blocks_whose_groups_are_in_use_are_assigned_only_when_no_others_are_left) {
   const BlockPlan plan = users_and_items(2, 2);
   Grid grid(plan, 2);
   auto left = grid.begin({0, 1, 2}, 1);
   EXPECT_EQ(grid.take(left, NodeId{0}, {}, NumberSet(2)), 0U);  // both of its groups are at node 0
   grid.use(0, NodeId{0});
   EXPECT_EQ(grid.take(left, NodeId{1}, {}, NumberSet(2)), 2U);
-  EXPECT_EQ(grid.take(left, NodeId{1}, {}, NumberSet(2)), std::nullopt);  // soon done by node 0
+  EXPECT_EQ(grid.take(left, NodeId{1}, {}, NumberSet(2)), std::nullopt);  // left for node 0
   EXPECT_EQ(grid.take(left, NodeId{0}, {}, NumberSet(2)), 1U);
 }
 

@@ -105,7 +105,7 @@ std::string describe(Kind kind, const Bytes& body) {
   }
 }
 
-// Long lines continue below, indented.
+// Wraps long lines and indents their continuations.
 void Harness::note(const std::string& line) {
   constexpr size_t kColumns = 98;
   std::string rest = line;
@@ -322,8 +322,8 @@ void Harness::deliver(const Queue& queue) {
   Event event = std::move(queues_[queue].front());
   queues_[queue].pop_front();
   const auto* arrived = std::get_if<MessageArrived>(&event);
-  const bool beat = arrived && arrived->envelope.kind == Kind::heartbeat;
-  if (arrived && (beat ? show_heartbeats_ : show_messages_)) {
+  const bool is_heartbeat = arrived && arrived->envelope.kind == Kind::heartbeat;
+  if (arrived && (is_heartbeat ? show_heartbeats_ : show_messages_)) {
     note(number(queue.first) + "->" + number(queue.second) + " " +
          describe(arrived->envelope.kind, arrived->envelope.body));
   }
@@ -337,7 +337,7 @@ bool Harness::deliver_one(Random& random) {
   return true;
 }
 
-// One message of each connection in turn, so that none runs far ahead.
+// Delivers one event of each connection in turn, so that no connection runs far ahead.
 void Harness::deliver_all() {
   for (std::vector<Queue> queues = waiting(); !queues.empty(); queues = waiting()) {
     for (const Queue& queue : queues) {

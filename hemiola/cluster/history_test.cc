@@ -17,10 +17,10 @@ Membership membership_of(std::vector<std::pair<uint32_t, uint64_t>> members,
   return membership;
 }
 
-TEST(History, Tells_the_lost_from_those_who_left_and_those_who_came) {
+TEST(History, Lost_nodes_departures_joins_and_pauses_are_counted_separately) {
   History history;
   history.begun(membership_of({{0, 10}, {1, 11}, {2, 12}}), 3, 9, {7, 7, 7});
-  EXPECT_EQ(history.counts().changes, 0u) << "the begin is no change";
+  EXPECT_EQ(history.counts().changes, 0u) << "the first membership is not a change";
   EXPECT_EQ(history.counts().paused, 0);
   EXPECT_EQ(history.counts().rows.from_backups, 0u);
 
@@ -40,7 +40,7 @@ TEST(History, Tells_the_lost_from_those_who_left_and_those_who_came) {
   EXPECT_EQ(history.counts().rows.from_checkpoint, 5u);
 }
 
-TEST(History, One_that_comes_takes_over_what_the_others_know) {
+TEST(History, The_more_recent_history_wins_a_merge_and_survives_encoding) {
   History old, fresh;
   old.begun(membership_of({{0, 1}, {1, 2}}), 0, 0, {});
   old.begun(membership_of({{0, 1}}), 1, 0, {});
@@ -49,7 +49,7 @@ TEST(History, One_that_comes_takes_over_what_the_others_know) {
   History behind;
   behind.begun(membership_of({{0, 1}, {1, 2}}), 0, 0, {});
   old.merge(behind);
-  EXPECT_EQ(old.counts().lost, 1u) << "the later word counts";
+  EXPECT_EQ(old.counts().lost, 1u) << "the more recent history is kept";
 
   Writer out;
   old.encode(out);

@@ -26,21 +26,21 @@ class MemberLinksTest : public testing::Test {
   Membership membership_{Generation{1}, {}};
 };
 
-TEST_F(MemberLinksTest, Links_get_worse_with_time) {
+TEST_F(MemberLinksTest, With_time_a_silent_link_becomes_overdue_and_an_unconnected_one_fails) {
   EXPECT_EQ(link(1).inbound, Reception::good);
   EXPECT_EQ(link(1, seconds(1)).inbound, Reception::overdue);
   EXPECT_EQ(link(2, seconds(9)).inbound, Reception::connecting);
   EXPECT_EQ(link(2, seconds(10)).inbound, Reception::failed);
 }
 
-TEST_F(MemberLinksTest, A_peer_that_does_not_hear_this_node_says_so_and_no_echo_keeps_it_alive) {
+TEST_F(MemberLinksTest, The_outbound_state_is_the_inbound_state_that_the_peer_reports) {
   links_.take_report(NodeId{1}, {{NodeId{0}, Reception::failed}});
   EXPECT_EQ(link(1).outbound, Reception::failed);
   links_.take_report(NodeId{1}, {{NodeId{0}, Reception::good, Reception::failed}});
   EXPECT_EQ(link(1).worst(), Reception::good);
 }
 
-TEST_F(MemberLinksTest, A_new_connection_does_not_end_a_loss_and_a_new_membership_keeps_its_cause) {
+TEST_F(MemberLinksTest, A_loss_and_its_cause_outlast_a_new_connection_and_a_new_membership) {
   links_.lose(NodeId{1}, Cause::closed, "closed", {});
   links_.lose(NodeId{1}, Cause::silent, "silent", {});
   links_.connected(NodeId{1});

@@ -18,7 +18,7 @@ Membership two_nodes() {
   return membership;
 }
 
-// One of each, as kind and body.
+// Returns the kind and the body of one message of each kind.
 std::vector<std::pair<Kind, Bytes>> samples() {
   Join join;
   join.rank = NodeId{1}, join.nodes = 2, join.workers = 3, join.instance = 9, join.job_hash = 11;
@@ -46,16 +46,16 @@ std::vector<std::pair<Kind, Bytes>> samples() {
   };
 }
 
-bool same(const Bytes& written_again, const Bytes& body) {
-  EXPECT_TRUE(std::ranges::equal(written_again.span(), body.span()));
+bool expect_same_encoding(const Bytes& reencoded, const Bytes& body) {
+  EXPECT_TRUE(std::ranges::equal(reencoded.span(), body.span()));
   return true;
 }
 
-// What it accepts must be the same bytes when they are written again.
+// Returns whether the body decodes. If it does, encoding the message must give the same bytes.
 template <class Message>
 bool decodes(const Bytes& body) {
   const auto message = Message::decode(body);
-  return message && same(message->encode(), body);
+  return message && expect_same_encoding(message->encode(), body);
 }
 
 bool decodes(Kind kind, const Bytes& body) {
@@ -64,7 +64,8 @@ bool decodes(Kind kind, const Bytes& body) {
       return Join::decode(body) &&
              (Join::decode(body)->version != kWireVersion || decodes<Join>(body));
     case Kind::membership:
-      return decode_membership(body) && same(encode_membership(*decode_membership(body)), body);
+      return decode_membership(body) &&
+             expect_same_encoding(encode_membership(*decode_membership(body)), body);
     case Kind::ready:
     case Kind::start:
       return decodes<Ready>(body);
@@ -93,7 +94,7 @@ bool decodes(Kind kind, const Bytes& body) {
   }
 }
 
-TEST(ClusterMessages, Each_comes_back_as_it_was) {
+TEST(ClusterMessages, Every_kind_of_message_survives_encoding_and_decoding) {
   const auto all = samples();
   const auto join = Join::decode(all[0].second).value();
   EXPECT_EQ(join.rank, NodeId{1});
@@ -124,7 +125,7 @@ TEST(ClusterMessages, Each_comes_back_as_it_was) {
   EXPECT_TRUE(none.blocks.empty());
 }
 
-TEST(ClusterMessages, None_decodes_when_a_byte_is_missing_or_too_many) {
+TEST(ClusterMessages, A_message_with_missing_or_extra_bytes_does_not_decode) {
   for (const auto& [kind, body] : samples()) {
     for (size_t size = 0; size < body.size(); ++size) {
       EXPECT_FALSE(decodes(kind, body.slice(0, size)))
@@ -145,7 +146,7 @@ TEST(ClusterMessages, A_join_of_another_version_decodes_to_its_version) {
   EXPECT_EQ(read->version, kWireVersion + 1);
 }
 
-TEST(ClusterMessages, Random_bytes_fail_to_decode_or_are_written_again_as_they_were) {
+TEST(ClusterMessages, Random_bytes_either_fail_to_decode_or_encode_to_the_same_bytes) {
   Random random(1);
   const auto all = samples();
   for (int i = 0; i < 200'000; ++i) {

@@ -6,7 +6,7 @@
 namespace hemiola {
 namespace {
 
-// In its tree of sums (sum_tree.h), node 4 is the parent of nodes 5 and 6.
+// In this job's tree of sums (sum_tree.h), node 4 is the parent of nodes 5 and 6.
 struct LargeJob {
   static constexpr uint32_t kNodes = 25;
 
@@ -41,7 +41,7 @@ struct LargeJob {
   std::optional<Membership> next;
 };
 
-TEST(LinksOnDemand, A_node_connects_to_the_leader_and_to_those_for_which_it_has_a_message) {
+TEST(LinksOnDemand, A_node_connects_only_to_the_leader_and_to_nodes_that_it_sends_messages_to) {
   LargeJob job;
   EXPECT_TRUE(job.harness.started(6));
   EXPECT_EQ(job.harness.links(6), std::set{0u});
@@ -103,8 +103,8 @@ TEST(LinksOnDemand, All_links_are_opened_when_a_node_falls_silent) {
   EXPECT_EQ(job.harness.links(6).size(), LargeJob::kNodes - 1);
 }
 
-// Node 4 reaches only the leader, but just one of its bad links is open. Judged by that link alone,
-// the younger node 6 would have to go.
+// Node 4 can reach only the leader, but its link to node 6 is the only bad one that has been
+// opened. Judging by that link alone, node 6 would be removed because it is less senior.
 std::set<uint32_t> removed_when_one_open_link_fails(ClusterSabotage sabotage) {
   LargeJob job(sabotage);
   job.contribute_to_sum(6);
@@ -118,7 +118,7 @@ TEST(LinksOnDemand, The_unopened_links_show_which_end_of_a_failed_link_is_at_fau
   EXPECT_EQ(removed_when_one_open_link_fails(ClusterSabotage::none), std::set{4u});
 }
 
-TEST(LinksOnDemand, Control_a_job_that_does_not_open_them_removes_the_healthy_end) {
+TEST(LinksOnDemand, Control_a_job_that_leaves_links_unopened_removes_the_healthy_end) {
   EXPECT_EQ(removed_when_one_open_link_fails(ClusterSabotage::never_opens_all), std::set{6u});
 }
 

@@ -7,7 +7,7 @@
 namespace hemiola {
 namespace {
 
-ProgressLog again(const ProgressLog& progress_log) {
+ProgressLog encode_and_decode_log(const ProgressLog& progress_log) {
   Writer out;
   progress_log.encode(out);
   const Bytes bytes = std::move(out).take();
@@ -18,17 +18,17 @@ ProgressLog again(const ProgressLog& progress_log) {
 }
 
 TEST(ProgressLog, Blocks_are_added_up_in_order_of_block_whatever_order_they_came_in) {
-  ProgressLog forth;
-  ProgressLog back;
+  ProgressLog in_order;
+  ProgressLog reversed;
   const BlockDone blocks[] = {{0, {1e16}}, {1, {1}}, {2, {-1e16}}};
   for (int i = 0; i < 3; ++i) {
-    forth.add(0, blocks[i]);
-    back.add(0, blocks[2 - i]);
+    in_order.add(0, blocks[i]);
+    reversed.add(0, blocks[2 - i]);
   }
-  EXPECT_EQ(forth.close({}, 1).blocks, back.close({}, 1).blocks);
+  EXPECT_EQ(in_order.close({}, 1).blocks, reversed.close({}, 1).blocks);
 }
 
-TEST(ProgressLog, The_first_word_about_a_block_counts) {
+TEST(ProgressLog, Only_the_first_report_of_a_block_counts) {
   ProgressLog progress_log;
   progress_log.add(0, {4, {1, 2}});
   progress_log.add(0, {4, {5, 6}});
@@ -49,7 +49,7 @@ TEST(ProgressLog, A_block_of_another_pass_changes_nothing) {
   EXPECT_EQ(progress_log.pass(), 1u);
 }
 
-TEST(ProgressLog, Two_that_know_different_blocks_of_a_pass_know_both_after_a_merge) {
+TEST(ProgressLog, Merging_logs_of_the_same_pass_combines_their_finished_blocks) {
   ProgressLog one;
   ProgressLog two;
   one.add(0, {0, {1}});
@@ -58,7 +58,7 @@ TEST(ProgressLog, Two_that_know_different_blocks_of_a_pass_know_both_after_a_mer
   EXPECT_TRUE(one.has(0) && one.has(1));
 }
 
-TEST(ProgressLog, Of_two_that_are_at_different_passes_the_later_counts) {
+TEST(ProgressLog, Merging_logs_of_different_passes_keeps_the_later_pass) {
   ProgressLog late;
   late.add(0, {0, {1}});
   late.close({5}, 2);
@@ -66,29 +66,29 @@ TEST(ProgressLog, Of_two_that_are_at_different_passes_the_later_counts) {
   ProgressLog early;
   early.add(0, {1, {2}});
 
-  ProgressLog told = early;
-  told.merge(late);
-  EXPECT_EQ(told.pass(), 1u);
-  EXPECT_TRUE(told.has(3));
-  EXPECT_FALSE(told.has(1));
+  ProgressLog merged_log = early;
+  merged_log.merge(late);
+  EXPECT_EQ(merged_log.pass(), 1u);
+  EXPECT_TRUE(merged_log.has(3));
+  EXPECT_FALSE(merged_log.has(1));
   late.merge(early);
   EXPECT_EQ(late.pass(), 1u);
   EXPECT_FALSE(late.has(1));
 }
 
-TEST(ProgressLog, Is_the_same_after_a_journey) {
+TEST(ProgressLog, A_log_survives_encoding_and_decoding) {
   ProgressLog progress_log;
   progress_log.add(0, {2, {1.5, -2}});
   progress_log.close({3}, 4.25);
   progress_log.add(1, {7, {6}});
-  const ProgressLog copy = again(progress_log);
+  const ProgressLog copy = encode_and_decode_log(progress_log);
   EXPECT_EQ(copy.pass(), 1u);
   EXPECT_EQ(copy.totals(0)->blocks, (std::vector<double>{1.5, -2}));
   EXPECT_EQ(copy.totals(0)->ended, 4.25);
   EXPECT_EQ(copy.done(), progress_log.done());
 }
 
-TEST(ProgressLog, What_is_cut_short_is_not_read_as_a_log) {
+TEST(ProgressLog, A_truncated_log_fails_to_decode) {
   ProgressLog progress_log;
   progress_log.add(0, {2, {1.5, -2}});
   progress_log.close({3}, 4.25, {{1, 0, "state", "records"}});
@@ -103,7 +103,7 @@ TEST(ProgressLog, What_is_cut_short_is_not_read_as_a_log) {
   }
 }
 
-// Closes the current pass at as many seconds as passes are closed then.
+// Closes the current pass. Pass p ends at p + 1 seconds.
 PassTotals close_next(ProgressLog& log, std::vector<RestartPoint> points = {}) {
   return log.close({}, log.pass() + 1, std::move(points));
 }
@@ -130,7 +130,7 @@ TEST(ProgressLog, A_restart_point_forgets_the_passes_since_the_previous_point_of
   EXPECT_EQ(log.restart_points().at(8), (RestartPoint{8, 2, "other", "x"}));
 }
 
-TEST(ProgressLog, Stays_the_same_size_while_a_loop_makes_restart_points) {
+TEST(ProgressLog, A_log_stays_the_same_size_while_a_loop_makes_restart_points) {
   ProgressLog log;
   const auto size_after = [&](uint32_t passes) {
     while (log.pass() < passes) close_next(log, {{0, log.pass(), "state", ""}});
@@ -147,7 +147,7 @@ TEST(ProgressLog, The_end_of_the_last_pass_is_known_after_its_totals_are_forgott
   close_next(log, {{0, 0, "", ""}});
   log.add(RestartPoint{0, 1, "", ""});
   EXPECT_TRUE(log.totals().empty());
-  EXPECT_EQ(again(log).last_pass_ended(), 1);
+  EXPECT_EQ(encode_and_decode_log(log).last_pass_ended(), 1);
   EXPECT_EQ(log.elapsed(), seconds(1));
 }
 
@@ -167,7 +167,7 @@ TEST(ProgressLog, Restart_points_reach_other_logs_once_by_totals_merge_or_encodi
   ProgressLog joiner;
   joiner.merge(leader);
   EXPECT_EQ(leader.restart_points().at(5).records, "rrr");
-  for (const ProgressLog& log : {follower, joiner, again(leader)}) {
+  for (const ProgressLog& log : {follower, joiner, encode_and_decode_log(leader)}) {
     EXPECT_EQ(log.pass(), 3u);
     EXPECT_EQ(log.last_pass_ended(), 3);
     EXPECT_EQ(known_passes(log), std::vector<uint32_t>{2});

@@ -10,7 +10,7 @@ ReducePart part_of(uint32_t worker, uint32_t round, std::vector<double> values) 
 }
 
 TEST(Reducer, The_sum_is_added_in_order_of_worker_whatever_order_the_parts_came_in) {
-  // In order: (1e16 + 1) + -1e16 = 0. In other orders it would be 1.
+  // In the order of the workers, the sum is (1e16 + 1) + -1e16 = 0. Some other orders give 1.
   const std::vector<std::vector<uint32_t>> orders = {{0, 1, 2}, {0, 2, 1}, {1, 0, 2},
                                                      {1, 2, 0}, {2, 0, 1}, {2, 1, 0}};
   const double values[] = {1e16, 1, -1e16};
@@ -41,14 +41,14 @@ TEST(Reducer, A_part_that_comes_twice_or_out_of_turn_is_not_added) {
   EXPECT_EQ(reducer.add(part_of(1, 0, {2}), {}).sum->values.at(0), 3);
 }
 
-TEST(Reducer, Parts_of_two_lengths_are_refused_with_both) {
+TEST(Reducer, Parts_of_different_lengths_are_rejected_and_both_lengths_are_named) {
   Reducer reducer(2);
   reducer.add(part_of(0, 0, {1, 2}), {});
   EXPECT_EQ(reducer.add(part_of(1, 0, {1}), {}).error,
             "reduce 0: worker 1 has 1 values and worker 0 has 2");
 }
 
-TEST(Reducer, It_tells_whose_part_is_missing_and_since_when) {
+TEST(Reducer, The_reducer_reports_which_parts_are_missing_and_since_when) {
   Reducer reducer(3);
   EXPECT_FALSE(reducer.waiting());
   reducer.add(part_of(1, 0, {}), Instant{5});

@@ -19,9 +19,9 @@ class RollCallTest : public testing::Test {
     links_.lose(NodeId{node}, cause, "", now_);
     roll_call_.begin_round(++heartbeat_, false, now_);
   }
-  void answer(uint32_t node, std::initializer_list<uint32_t> misses) {
+  void answer(uint32_t node, std::initializer_list<uint32_t> lost_peers) {
     LinkReport report;
-    for (const uint32_t n : misses) report.push_back({NodeId{n}, Reception::failed});
+    for (const uint32_t n : lost_peers) report.push_back({NodeId{n}, Reception::failed});
     links_.take_report(NodeId{node}, report);
     roll_call_.take_answer(NodeId{node}, heartbeat_);
   }
@@ -79,7 +79,7 @@ TEST_F(RollCallTest, Answers_from_before_the_latest_loss_do_not_count) {
   EXPECT_EQ(result(), "without 1 3");
 }
 
-TEST_F(RollCallTest, Silent_neighbours_get_longer_to_return_because_rows_would_go_with_them) {
+TEST_F(RollCallTest, Silent_neighbours_get_more_time_because_removing_both_would_lose_rows) {
   lose(2, Cause::silent), lose(3, Cause::silent);
   answer(1, {2, 3});
   EXPECT_EQ(result(), "undecided");
@@ -113,7 +113,7 @@ TEST_F(RollCallTest, A_node_that_hears_nobody_removes_nobody) {
   EXPECT_TRUE(is_in_minority(membership_, links_, links_.report(membership_, now_)));
 }
 
-TEST_F(RollCallTest, The_last_of_a_crashed_majority_continues_after_others_had_time_to_propose) {
+TEST_F(RollCallTest, The_only_survivor_of_crashes_continues_after_others_had_time_to_propose) {
   for (const uint32_t node : {1, 2, 3}) lose(node, Cause::closed);
   EXPECT_FALSE(is_in_minority(membership_, links_, links_.report(membership_, now_)));
   EXPECT_EQ(result(), "undecided");
@@ -131,7 +131,7 @@ TEST_F(RollCallTest, A_minority_waits_longer_than_the_majority_also_when_rows_wo
   EXPECT_EQ(result(seconds(1)), "without 1 2 3");
 }
 
-TEST_F(RollCallTest, Without_a_store_nodes_that_ended_for_missing_the_leader_are_its_majority) {
+TEST_F(RollCallTest, Without_a_store_a_leader_has_no_quorum_if_the_others_lost_it_and_then_ended) {
   options_.membership_storage = MembershipStorage::leader;
   for (const uint32_t node : {1, 2, 3}) answer(node, {0}), lose(node, Cause::closed);
   EXPECT_EQ(result(), "no quorum");

@@ -1,5 +1,5 @@
 // Transcripts: each tests/scenarios/cluster_*.txt is a list of commands with their expected
-// results. HEMIOLA_UPDATE_TRANSCRIPTS=1 writes the results anew, to be reviewed.
+// results. HEMIOLA_UPDATE_TRANSCRIPTS=1 rewrites the results in the files, for you to review.
 //
 //   # a comment
 //   command arguments ...
@@ -30,14 +30,14 @@ Duration duration(const std::string& text) {
   throw std::runtime_error("a time is written 500ms or 2s, not " + text);
 }
 
-std::string rest(Words& words) {
+std::string rest_of_line(Words& words) {
   std::string text;
   std::getline(words >> std::ws, text);
   return text;
 }
 
 template <class T>
-T word(Words& words) {
+T read_word(Words& words) {
   T value{};
   if (!(words >> value)) throw std::runtime_error("a command lacks a word");
   return value;
@@ -45,17 +45,17 @@ T word(Words& words) {
 
 class Scenario {
  public:
-  // What happens after one command.
+  // Runs one command and returns the log of its effects.
   std::string run(const std::string& line) {
     Words words(line);
-    const std::string command = word<std::string>(words);
+    const std::string command = read_word<std::string>(words);
     if (command == "nodes") {
-      const auto nodes = word<uint32_t>(words);
-      const std::string with = word<std::string>(words);  // "workers"
-      harness_ = std::make_unique<Harness>(nodes, word<uint32_t>(words));
-      return with == "workers" ? "" : throw std::runtime_error("nodes N workers W");
+      const auto nodes = read_word<uint32_t>(words);
+      const std::string keyword = read_word<std::string>(words);  // "workers"
+      harness_ = std::make_unique<Harness>(nodes, read_word<uint32_t>(words));
+      return keyword == "workers" ? "" : throw std::runtime_error("nodes N workers W");
     }
-    if (!act(command, words) && !call(command, words)) {
+    if (!run_cluster_command(command, words) && !run_worker_command(command, words)) {
       throw std::runtime_error("no such command: " + line);
     }
     return harness_->take_log();
@@ -64,10 +64,10 @@ class Scenario {
   const std::string& violation() const { return harness_->violation(); }
 
  private:
-  bool act(const std::string& command, Words& words) {
+  bool run_cluster_command(const std::string& command, Words& words) {
     Harness& h = *harness_;
     if (command == "set") {
-      const auto node = word<uint32_t>(words);
+      const auto node = read_word<uint32_t>(words);
       set(h.options(node), words);
     } else if (command == "start") {
       uint32_t node = 0;
@@ -81,23 +81,23 @@ class Scenario {
     } else if (command == "deliver") {
       h.deliver_all();
     } else if (command == "tick") {
-      h.advance(duration(word<std::string>(words)));
+      h.advance(duration(read_word<std::string>(words)));
     } else if (command == "lose") {
-      const auto node = word<uint32_t>(words);
-      h.lose(node, rest(words));
+      const auto node = read_word<uint32_t>(words);
+      h.lose(node, rest_of_line(words));
     } else if (command == "cut") {
-      const auto a = word<uint32_t>(words);
-      const auto b = word<uint32_t>(words);
-      h.cut(a, b, rest(words));
+      const auto a = read_word<uint32_t>(words);
+      const auto b = read_word<uint32_t>(words);
+      h.cut(a, b, rest_of_line(words));
     } else if (command == "freeze") {
-      h.freeze(word<uint32_t>(words));
+      h.freeze(read_word<uint32_t>(words));
     } else if (command == "thaw") {
-      h.thaw(word<uint32_t>(words));
+      h.thaw(read_word<uint32_t>(words));
     } else if (command == "leave" || command == "end_early") {
-      h.ask_leave(word<uint32_t>(words), command == "end_early");
+      h.ask_leave(read_word<uint32_t>(words), command == "end_early");
     } else if (command == "has_read") {
-      const auto node = word<uint32_t>(words);
-      h.prepare(node, rest(words));
+      const auto node = read_word<uint32_t>(words);
+      h.prepare(node, rest_of_line(words));
     } else if (command == "quiet") {
       h.show_messages(false);
     } else if (command == "heartbeats") {
@@ -109,8 +109,8 @@ class Scenario {
   }
 
   void set(ClusterOptions& o, Words& words) {
-    const std::string key = word<std::string>(words);
-    const std::string value = rest(words);
+    const std::string key = read_word<std::string>(words);
+    const std::string value = rest_of_line(words);
     if (key == "workers") {
       o.workers = static_cast<uint32_t>(std::stoul(value));
     } else if (key == "nodes") {
@@ -134,41 +134,41 @@ class Scenario {
     }
   }
 
-  bool call(const std::string& command, Words& words) {
+  bool run_worker_command(const std::string& command, Words& words) {
     Harness& h = *harness_;
     if (command == "plan") {
-      const auto rows = word<uint32_t>(words);
-      const auto columns = word<uint32_t>(words);
+      const auto rows = read_word<uint32_t>(words);
+      const auto columns = read_word<uint32_t>(words);
       auto plan = std::make_shared<BlockPlan>();
       for (uint32_t b = 0; b < rows * columns; ++b)
         plan->blocks.push_back({10, b / columns, b % columns});
       plan_ = plan;
       return true;
     }
-    const WorkerId worker{word<uint32_t>(words)};
+    const WorkerId worker{read_word<uint32_t>(words)};
     if (command == "next" || command == "next_fixed") {
       auto next = std::make_unique<NextBlock>();
-      next->pass = word<uint32_t>(words);
+      next->pass = read_word<uint32_t>(words);
       next->seed = mix(7, next->pass);
       next->plan = plan_;
       next->fixed = command == "next_fixed";
       h.post(std::move(next), worker);
     } else if (command == "reduce") {
       auto reduce = std::make_unique<Reduce>();
-      reduce->round = word<uint32_t>(words);
+      reduce->round = read_word<uint32_t>(words);
       for (double v; words >> v;) reduce->values.push_back(v);
       h.post(std::move(reduce), worker);
     } else if (command == "close" || command == "close_cut") {
       auto reduce = std::make_unique<Reduce>();
-      reduce->round = word<uint32_t>(words);
-      reduce->closes = word<uint32_t>(words);
+      reduce->round = read_word<uint32_t>(words);
+      reduce->closes = read_word<uint32_t>(words);
       reduce->cut = command == "close_cut";
       h.post(std::move(reduce), worker);
     } else if (command == "finish") {
       h.post(std::make_unique<Finish>(), worker);
     } else if (command == "fail") {
       auto fail = std::make_unique<Fail>();
-      fail->text = rest(words);
+      fail->text = rest_of_line(words);
       h.post(std::move(fail), worker);
     } else {
       return false;
@@ -180,7 +180,7 @@ class Scenario {
   std::shared_ptr<const BlockPlan> plan_;
 };
 
-// The transcript as this program writes it.
+// Runs the commands of a transcript and returns it with the actual results filled in.
 std::string replay(const std::string& transcript) {
   std::istringstream in(transcript);
   std::string out;
@@ -206,7 +206,7 @@ std::string content(const std::filesystem::path& path) {
   return text.str();
 }
 
-TEST(ClusterScenarios, Each_transcript_comes_out_as_it_is_written) {
+TEST(ClusterScenarios, Replaying_each_transcript_gives_its_recorded_results) {
   const bool update = std::getenv("HEMIOLA_UPDATE_TRANSCRIPTS") != nullptr;
   size_t found = 0;
   for (const auto& entry : std::filesystem::directory_iterator(HEMIOLA_SCENARIOS)) {
@@ -214,12 +214,12 @@ TEST(ClusterScenarios, Each_transcript_comes_out_as_it_is_written) {
     if (!name.starts_with("cluster_")) continue;
     ++found;
     SCOPED_TRACE(name);
-    const std::string written = content(entry.path());
-    const std::string now = replay(written);
+    const std::string expected = content(entry.path());
+    const std::string actual = replay(expected);
     if (update) {
-      std::ofstream(entry.path()) << now;
+      std::ofstream(entry.path()) << actual;
     } else {
-      EXPECT_EQ(now, written);
+      EXPECT_EQ(actual, expected);
     }
   }
   EXPECT_GE(found, 10u);

@@ -1,4 +1,5 @@
-// What a node does about memberships, those of the membership store and of its peers.
+// Tests how a node handles changes of the membership, which it learns of from the membership store
+// and from its peers.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -13,10 +14,10 @@
 namespace hemiola {
 namespace {
 
-// One of three nodes that survive each other's loss. The test plays the peers and the store.
-class InTheMembership : public testing::Test {
+// Runs one node of a three-node job that survives failures. The test plays the peers and the store.
+class ClusterMembership : public testing::Test {
  protected:
-  static Membership three(Generation generation, uint64_t first_instance = 10) {
+  static Membership three_members(Generation generation, uint64_t first_instance = 10) {
     Membership membership{generation, {}};
     membership.run = "runs/x/7";
     for (uint32_t n = 0; n < 3; ++n) {
@@ -24,7 +25,8 @@ class InTheMembership : public testing::Test {
     }
     return membership;
   }
-  void be(uint32_t self, Generation generation = Generation{1}, uint64_t first_instance = 10) {
+  void start_node(uint32_t self, Generation generation = Generation{1},
+                  uint64_t first_instance = 10) {
     ClusterOptions options;
     options.self = NodeId{self};
     options.nodes = 3;
@@ -35,27 +37,28 @@ class InTheMembership : public testing::Test {
     options.on_silence = OnSilence::remove;
     options.membership_storage = storage_;
     options.run = "runs/x/8";
-    options.loads_data_first = reads_;
+    options.loads_data_first = loads_data_first_;
     machine_ = std::make_unique<ClusterStateMachine>(options);
     on(TimerFired{StateMachineId::cluster, 0});
     generation_ = {};
-    on(MembershipStored{three(generation, first_instance)});
+    on(MembershipStored{three_members(generation, first_instance)});
   }
   static Membership without_node_0() {
-    Membership membership = three(Generation{2});
+    Membership membership = three_members(Generation{2});
     membership.members.erase(membership.members.begin());
     for (Member& m : membership.members) m.first_worker.value -= 1;
     return membership;
   }
-  void ask_in(uint32_t node, uint64_t instance, bool reads = false, DataFingerprint data = {}) {
+  void request_join(uint32_t node, uint64_t instance, bool is_loading_data = false,
+                    DataFingerprint data = {}) {
     Join join;
     join.rank = NodeId{node}, join.nodes = 3, join.workers = 1, join.instance = instance;
     join.address = "tcp:a:1";
-    join.is_loading_data = reads;
+    join.is_loading_data = is_loading_data;
     join.data = data;
-    say(node, Kind::join, join.encode());
+    receive(node, Kind::join, join.encode());
   }
-  bool said(const std::string& part) const {
+  bool logged(const std::string& part) const {
     return std::any_of(out_.lines.begin(), out_.lines.end(),
                        [&](const auto& line) { return line.text.find(part) != part.npos; });
   }
@@ -74,26 +77,26 @@ class InTheMembership : public testing::Test {
     }
     machine_->on(event, now_, out_);
   }
-  void say(uint32_t from, Kind kind, Bytes body) {
+  void receive(uint32_t from, Kind kind, Bytes body) {
     on(MessageArrived{{NodeId{from}, NodeId{0}, Generation{1}, kind, std::move(body)}});
   }
-  void beat(uint32_t from, uint64_t instance) {
+  void receive_heartbeat(uint32_t from, uint64_t instance) {
     Heartbeat heartbeat;
     heartbeat.instance = instance;
-    heartbeat.answers = UINT64_MAX;  // every roll call
-    for (const uint32_t n : missed_) heartbeat.links.push_back({NodeId{n}, Reception::failed});
+    heartbeat.answers = UINT64_MAX;  // answers every roll call
+    for (const uint32_t n : suspects_) heartbeat.links.push_back({NodeId{n}, Reception::failed});
     on(MessageArrived{{NodeId{from}, NodeId{0}, generation_, Kind::heartbeat, heartbeat.encode()}});
   }
-  // All the while, this node hears the peers in `heard`.
-  void wait(Duration d, std::initializer_list<uint32_t> heard) {
+  // Advances time by `d`, during which this node receives heartbeats from `sending_peers`.
+  void wait(Duration d, std::initializer_list<uint32_t> sending_peers) {
     for (const Instant end = now_ + d; now_ < end;) {
       now_ = now_ + milliseconds(250);
-      for (const uint32_t n : heard) beat(n, 10 + n);
+      for (const uint32_t n : sending_peers) receive_heartbeat(n, 10 + n);
       on(TimerFired{StateMachineId::cluster, 1});
     }
   }
-  // Nodes and instances of the membership that is proposed: "0.10 1.11".
-  std::string wanted() const {
+  // The members of the latest proposal, each as node.instance, for example "0.10 1.11".
+  std::string proposed_members() const {
     std::string text;
     if (out_.proposals.empty()) return text;
     for (const Member& m : out_.proposals.back().membership.members) {
@@ -104,39 +107,39 @@ class InTheMembership : public testing::Test {
   }
 
   std::unique_ptr<ClusterStateMachine> machine_;
-  bool reads_ = false;  // its data, when it begins
+  bool loads_data_first_ = false;
   MembershipStorage storage_ = MembershipStorage::store;
-  Generation generation_;         // of the peers
-  std::vector<uint32_t> missed_;  // by the peers, as their heartbeats say
+  Generation generation_;           // of the peers
+  std::vector<uint32_t> suspects_;  // the nodes that the peers report as failed
   Instant now_;
   Outbox out_;
 };
 
-const JobOver* end_of(const Outbox& out) {
+const JobOver* find_job_over(const Outbox& out) {
   for (const Notice& n : out.notices) {
     if (const auto* over = std::get_if<JobOver>(&n)) return over;
   }
   return nullptr;
 }
 
-TEST_F(InTheMembership, Who_cannot_connect_to_another_tells_the_leader_so_and_waits) {
-  be(2);
+TEST_F(ClusterMembership, A_node_that_cannot_connect_to_a_peer_reports_it_to_the_leader_and_waits) {
+  start_node(2);
   on(PeerUp{NodeId{0}});
   wait(seconds(9), {0});
-  const auto told = [&] {
+  const auto has_reported = [&] {
     return std::any_of(out_.sends.begin(), out_.sends.end(), [](const Outbox::Send& s) {
       return s.kind == Kind::heartbeat && s.to == NodeId{0} &&
              state_in(Heartbeat::decode(s.body)->links, NodeId{1}).inbound == Reception::failed;
     });
   };
-  EXPECT_FALSE(told());
+  EXPECT_FALSE(has_reported());
   wait(seconds(100), {0});
-  EXPECT_TRUE(told());
+  EXPECT_TRUE(has_reported());
   for (const Notice& notice : out_.notices) EXPECT_FALSE(std::holds_alternative<JobOver>(notice));
 }
 
-TEST_F(InTheMembership, A_joining_node_dials_a_long_silent_leader_again_and_then_gives_up) {
-  be(3);
+TEST_F(ClusterMembership, A_joining_node_dials_a_long_silent_leader_again_and_then_gives_up) {
+  start_node(3);
   on(PeerUp{NodeId{0}});
   out_.dials.clear();
   wait(seconds(59), {});
@@ -144,70 +147,72 @@ TEST_F(InTheMembership, A_joining_node_dials_a_long_silent_leader_again_and_then
   wait(seconds(2), {});
   EXPECT_EQ(out_.hangups, std::vector{NodeId{0}});
   EXPECT_EQ(out_.dials.size(), 1u);
-  EXPECT_EQ(end_of(out_), nullptr);
+  EXPECT_EQ(find_job_over(out_), nullptr);
   wait(seconds(62), {});
   on(TimerFired{StateMachineId::cluster, 3});  // the end of the wait for the leader's verdict
-  ASSERT_NE(end_of(out_), nullptr);
-  EXPECT_FALSE(end_of(out_)->ok);
+  ASSERT_NE(find_job_over(out_), nullptr);
+  EXPECT_FALSE(find_job_over(out_)->ok);
 }
 
-TEST_F(InTheMembership, A_leader_continues_without_those_to_whom_there_never_was_a_connection) {
-  be(0);
+TEST_F(ClusterMembership, The_leader_removes_a_member_that_never_connected) {
+  start_node(0);
   on(PeerUp{NodeId{1}});
   wait(seconds(9), {1});
-  EXPECT_EQ(wanted(), "");
-  missed_ = {2};
+  EXPECT_EQ(proposed_members(), "");
+  suspects_ = {2};
   wait(seconds(2), {1});
-  EXPECT_EQ(wanted(), "0.10 1.11");
-  EXPECT_EQ(out_.proposals.back().membership.run, "runs/x/7");  // as the first leader told
+  EXPECT_EQ(proposed_members(), "0.10 1.11");
+  EXPECT_EQ(out_.proposals.back().membership.run, "runs/x/7");  // as set by the first leader
 }
 
-TEST_F(InTheMembership, Whoever_is_next_leads_when_there_never_was_a_connection_to_the_leader) {
-  be(1, Generation{5});
+TEST_F(ClusterMembership, The_next_member_takes_over_from_a_leader_that_never_connected) {
+  start_node(1, Generation{5});
   on(PeerUp{NodeId{2}});
   wait(seconds(9), {2});
-  EXPECT_EQ(wanted(), "");
-  missed_ = {0};
+  EXPECT_EQ(proposed_members(), "");
+  suspects_ = {0};
   wait(seconds(2), {2});
-  EXPECT_EQ(wanted(), "1.11 2.12");
+  EXPECT_EQ(proposed_members(), "1.11 2.12");
 }
 
-TEST_F(InTheMembership, A_new_leader_keeps_who_reports_a_node_that_it_misses_too) {
-  be(1);
+TEST_F(ClusterMembership,
+       A_new_leader_that_also_lost_a_reported_node_removes_it_and_keeps_the_reporter) {
+  start_node(1);
   link({0, 2});
   on(PeerLost{NodeId{2}, "closed"});
   Membership next = without_node_0();
   next.members.push_back({NodeId{3}, "tcp:a:1", 1, WorkerId{2}, 13});
   on(MembershipStored{next});
   link({3});
-  missed_ = {2};
-  beat(3, 13);
-  EXPECT_EQ(wanted(), "1.11 3.13");
+  suspects_ = {2};
+  receive_heartbeat(3, 13);
+  EXPECT_EQ(proposed_members(), "1.11 3.13");
 }
 
-TEST_F(InTheMembership, Who_wants_to_come_in_where_a_member_was_is_not_forgotten_with_it) {
-  be(0);
+TEST_F(ClusterMembership, A_join_request_survives_the_removal_of_the_member_with_the_same_node_id) {
+  start_node(0);
   on(PeerUp{NodeId{1}});
   on(PeerUp{NodeId{2}});
-  ask_in(2, 20);
-  beat(2, 20);  // so the member is gone
-  missed_ = {2};
-  beat(1, 11);
-  EXPECT_EQ(wanted(), "0.10 1.11");
+  request_join(2, 20);
+  receive_heartbeat(2, 20);  // a new instance, so the old member has failed
+  suspects_ = {2};
+  receive_heartbeat(1, 11);
+  EXPECT_EQ(proposed_members(), "0.10 1.11");
   Membership next = out_.proposals.back().membership;
   on(MembershipStored{next});
   for (const uint32_t n : {0, 1}) {
     on(MessageArrived{{NodeId{n}, NodeId{0}, next.generation, Kind::ready, Ready{}.encode()}});
   }
-  EXPECT_EQ(wanted(), "0.10 1.11 2.20");
+  EXPECT_EQ(proposed_members(), "0.10 1.11 2.20");
 }
 
-TEST_F(InTheMembership, What_others_did_before_this_node_began_is_not_forgotten) {
-  be(1);
+TEST_F(ClusterMembership,
+       Blocks_reported_as_done_before_this_node_started_stay_in_its_progress_log) {
+  start_node(1);
   on(PeerUp{NodeId{0}});
   on(PeerUp{NodeId{2}});
-  say(2, Kind::blocks_done, BlocksDone{0, {{7, {1.0}}}}.encode());
-  say(0, Kind::start, Start{}.encode());
+  receive(2, Kind::blocks_done, BlocksDone{0, {{7, {1.0}}}}.encode());
+  receive(0, Kind::start, Start{}.encode());
   Membership next = without_node_0();
   next.begun = true;
   on(MembershipStored{next});
@@ -218,67 +223,69 @@ TEST_F(InTheMembership, What_others_did_before_this_node_began_is_not_forgotten)
   EXPECT_TRUE(Ready::decode(ready->body)->progress_log.has(7));
 }
 
-TEST_F(InTheMembership, Who_asks_to_lead_learns_that_the_leader_has_begun_after_all) {
-  be(1);
+TEST_F(ClusterMembership, A_takeover_proposal_is_updated_when_the_old_leader_starts_training) {
+  start_node(1);
   link({0, 2});
-  wait(seconds(4), {2});  // the leader is frozen, and the store away
-  EXPECT_EQ(wanted(), "1.11 2.12");
+  wait(seconds(4), {2});  // the leader is frozen, and the store does not answer
+  EXPECT_EQ(proposed_members(), "1.11 2.12");
   EXPECT_FALSE(out_.proposals.back().membership.begun);
-  say(0, Kind::start, Start{}.encode());
+  receive(0, Kind::start, Start{}.encode());
   wait(seconds(2), {2});
-  EXPECT_EQ(wanted(), "1.11 2.12");
-  EXPECT_TRUE(out_.proposals.back().membership.begun);  // else what was done since would be lost
+  EXPECT_EQ(proposed_members(), "1.11 2.12");
+  EXPECT_TRUE(out_.proposals.back().membership.begun);  // otherwise finished work would be lost
 }
 
-TEST_F(InTheMembership, Who_asks_to_lead_stops_asking_when_the_leader_is_heard_again) {
-  be(1);
+TEST_F(ClusterMembership,
+       A_node_stops_proposing_a_takeover_when_the_heartbeats_of_the_leader_resume) {
+  start_node(1);
   link({0, 2});
-  wait(seconds(4), {2});  // the leader is frozen, and the store away
+  wait(seconds(4), {2});  // the leader is frozen, and the store does not answer
   out_.proposals.clear();
   wait(seconds(5), {0, 2});
   EXPECT_TRUE(out_.proposals.empty());
 }
 
-TEST_F(InTheMembership,
-       A_leader_that_hears_nobody_proposes_nothing_and_ends_when_its_patience_does) {
-  be(0);
+TEST_F(ClusterMembership,
+       A_leader_whose_peers_are_all_silent_proposes_nothing_and_ends_after_a_timeout) {
+  start_node(0);
   link({1, 2});
   wait(ClusterOptions().patience, {});
-  EXPECT_EQ(end_of(out_), nullptr);
+  EXPECT_EQ(find_job_over(out_), nullptr);
   wait(seconds(5), {});
   EXPECT_TRUE(out_.proposals.empty());
-  ASSERT_NE(end_of(out_), nullptr);
-  EXPECT_EQ(exit_status(*end_of(out_)), kAgainStatus);
+  ASSERT_NE(find_job_over(out_), nullptr);
+  EXPECT_EQ(exit_status(*find_job_over(out_)), kAgainStatus);
 }
 
-TEST_F(InTheMembership, The_successor_of_a_failed_leader_may_end_the_job) {
-  be(2);
+TEST_F(ClusterMembership, The_successor_of_a_failed_leader_may_end_the_job) {
+  start_node(2);
   link({0, 1});
   on(PeerLost{NodeId{0}, "it has closed the connection"});
   End end;
   end.reason = "too few nodes are left";
   end.early = true;
-  say(1, Kind::end, end.encode());
-  ASSERT_NE(end_of(out_), nullptr);
-  EXPECT_EQ(end_of(out_)->reason, end.reason);
-  EXPECT_EQ(exit_status(*end_of(out_)), kAgainStatus);
+  receive(1, Kind::end, end.encode());
+  ASSERT_NE(find_job_over(out_), nullptr);
+  EXPECT_EQ(find_job_over(out_)->reason, end.reason);
+  EXPECT_EQ(exit_status(*find_job_over(out_)), kAgainStatus);
   EXPECT_EQ(out_.sends.back().kind, Kind::finished);
   EXPECT_EQ(out_.sends.back().to, NodeId{1});
 }
 
-TEST_F(InTheMembership, A_node_that_is_preempted_does_not_wait_long_for_a_quorum) {
-  be(1);
+TEST_F(ClusterMembership, A_node_that_is_preempted_does_not_wait_long_for_a_quorum) {
+  start_node(1);
   link({0, 2});
   wait(seconds(5), {});
   on(LeaveAsked{});
   wait(seconds(15), {});
-  ASSERT_NE(end_of(out_), nullptr);
-  EXPECT_EQ(exit_status(*end_of(out_)), kAgainStatus);
+  ASSERT_NE(find_job_over(out_), nullptr);
+  EXPECT_EQ(exit_status(*find_job_over(out_)), kAgainStatus);
 }
 
-TEST_F(InTheMembership, A_leader_that_keeps_the_membership_ends_when_it_hears_of_less_than_half) {
+TEST_F(ClusterMembership,
+       A_leader_that_stores_the_membership_itself_ends_the_job_without_a_quorum) {
   storage_ = MembershipStorage::leader;
-  be(0);
+  start_node(0);
   link({1, 2});
   wait(seconds(3), {});
   const auto end = std::ranges::find(out_.sends, Kind::end, &Outbox::Send::kind);
@@ -286,19 +293,21 @@ TEST_F(InTheMembership, A_leader_that_keeps_the_membership_ends_when_it_hears_of
   EXPECT_TRUE(End::decode(end->body)->reason.starts_with(kCutOff));
 }
 
-TEST_F(InTheMembership, A_member_that_is_replaced_within_one_change_is_dialled_at_its_new_address) {
-  be(2);
+TEST_F(ClusterMembership,
+       A_member_that_is_replaced_within_one_change_is_dialled_at_its_new_address) {
+  start_node(2);
   link({0, 1});
   on(PeerLost{NodeId{1}, "gone"});
-  Membership next = three(Generation{2});
+  Membership next = three_members(Generation{2});
   next.members[1].instance = 21;
   next.members[1].address = "tcp:b:2";
   on(MembershipStored{next});
   EXPECT_EQ(out_.dials.back().address, "tcp:b:2");
 }
 
-TEST_F(InTheMembership, The_time_in_which_a_node_was_frozen_is_not_time_without_the_store) {
-  be(1);
+TEST_F(ClusterMembership,
+       The_time_in_which_a_node_was_frozen_does_not_count_as_an_outage_of_the_store) {
+  start_node(1);
   on(PeerUp{NodeId{0}});
   on(PeerUp{NodeId{2}});
   wait(seconds(1), {0, 2});
@@ -315,50 +324,52 @@ TEST_F(InTheMembership, The_time_in_which_a_node_was_frozen_is_not_time_without_
   EXPECT_TRUE(over());
 }
 
-TEST_F(InTheMembership, When_the_membership_of_dead_processes_is_forgotten_the_job_begins_anew) {
-  be(0, Generation{7}, 90);  // of other processes, one of which was node 0
+TEST_F(ClusterMembership,
+       A_new_run_begins_once_the_store_has_dropped_the_membership_of_failed_processes) {
+  start_node(0, Generation{7}, 90);  // a membership of earlier processes, including a node 0
   wait(seconds(11), {});
-  EXPECT_TRUE(said("to drop the earlier process of node 0"));
+  EXPECT_TRUE(logged("to drop the earlier process of node 0"));
   EXPECT_TRUE(out_.proposals.empty());
-  ask_in(1, 11);  // it has heard before this node that the membership is lost
+  request_join(1, 11);  // node 1 has learnt before this node that the membership is lost
   on(MembershipStored{Membership{}});
   wait(seconds(2), {});
-  on(MembershipStored{three(Generation{1007}, 90)});  // some of them are alive
+  on(MembershipStored{three_members(Generation{1007}, 90)});  // some of them are still running
   on(MembershipStored{Membership{}});
   wait(seconds(2), {});
   EXPECT_TRUE(out_.sends.empty());
   wait(seconds(5), {});
-  ask_in(0, 10);
-  ask_in(2, 12);
-  EXPECT_EQ(wanted(), "0.10 1.11 2.12");
+  request_join(0, 10);
+  request_join(2, 12);
+  EXPECT_EQ(proposed_members(), "0.10 1.11 2.12");
   EXPECT_EQ(out_.proposals.back().membership.run, "runs/x/8");
 }
 
-TEST_F(InTheMembership, Who_asks_before_this_node_knows_that_it_leads_is_heard_once_it_does) {
-  be(1);
+TEST_F(ClusterMembership,
+       Requests_that_arrive_before_a_node_knows_that_it_leads_are_handled_afterwards) {
+  start_node(1);
   link({0, 2});
   on(PeerUp{NodeId{3}});
-  ask_in(3, 13);
-  say(2, Kind::ask_leave, AskLeave{}.encode());
+  request_join(3, 13);
+  receive(2, Kind::ask_leave, AskLeave{}.encode());
   EXPECT_TRUE(out_.proposals.empty());
   Membership next = without_node_0();
   next.begun = true;
   on(MembershipStored{next});
   Ready ready;
-  ready.progress_log.history().begun(three(Generation{1}), 0, 0, {});
+  ready.progress_log.history().begun(three_members(Generation{1}), 0, 0, {});
   for (const uint32_t n : {1u, 2u}) {
     on(MessageArrived{{NodeId{n}, NodeId{1}, Generation{2}, Kind::ready, ready.encode()}});
   }
   wait(seconds(1), {2, 3});
-  EXPECT_EQ(wanted(), "1.11 2.12 3.13");
-  EXPECT_TRUE(said("node 2 wants to leave"));
+  EXPECT_EQ(proposed_members(), "1.11 2.12 3.13");
+  EXPECT_TRUE(logged("node 2 wants to leave"));
 }
 
-TEST_F(InTheMembership, What_somebody_asked_for_who_is_gone_is_forgotten) {
-  be(1);
+TEST_F(ClusterMembership, A_deferred_join_request_is_dropped_when_its_sender_disconnects) {
+  start_node(1);
   link({0, 2});
   on(PeerUp{NodeId{3}});
-  ask_in(3, 13);
+  request_join(3, 13);
   on(PeerLost{NodeId{3}, "gone"});
   on(MembershipStored{without_node_0()});
   for (const uint32_t n : {1u, 2u}) {
@@ -368,82 +379,82 @@ TEST_F(InTheMembership, What_somebody_asked_for_who_is_gone_is_forgotten) {
   EXPECT_TRUE(out_.proposals.empty());
 }
 
-TEST_F(InTheMembership,
-       A_store_that_has_lost_the_membership_is_told_it_again_and_one_of_another_job_is_not) {
-  be(0, Generation{1});
+TEST_F(ClusterMembership,
+       A_lost_membership_is_restored_unless_the_store_holds_that_of_another_run) {
+  start_node(0, Generation{1});
   link({1, 2});
-  for (uint32_t n = 0; n < 3; ++n) say(n, Kind::ready, Ready{}.encode());
-  say(0, Kind::start, Start{}.encode());
+  for (uint32_t n = 0; n < 3; ++n) receive(n, Kind::ready, Ready{}.encode());
+  receive(0, Kind::start, Start{}.encode());
   on(MembershipStored{Membership{}});
   ASSERT_EQ(out_.proposals.size(), 1u);
   EXPECT_EQ(out_.proposals[0].after, Generation{0});
   EXPECT_EQ(out_.proposals[0].membership.generation, Generation{4000});
-  EXPECT_TRUE(said("the membership store has lost the membership"));
-  on(MembershipStored{three(Generation{2})});  // others may not have heard of it yet
+  EXPECT_TRUE(logged("the membership store has lost the membership"));
+  on(MembershipStored{three_members(Generation{2})});  // the others may not know it yet
   on(WorkersStopped{});
   on(MembershipStored{Membership{}});
   ASSERT_EQ(out_.proposals.size(), 2u);
   EXPECT_EQ(out_.proposals[1].membership.generation, Generation{8000});
-  on(MembershipStored{three(Generation{0}, 50)});
+  on(MembershipStored{three_members(Generation{0}, 50)});
   EXPECT_EQ(out_.proposals.size(), 2u);
 }
 
-// The store forgets twice, and meanwhile the job has gone on under what the first one told.
-TEST_F(InTheMembership,
-       No_two_nodes_tell_the_store_a_membership_again_with_generations_that_may_meet) {
-  std::vector<uint32_t> told;
+// The store may lose the membership twice. In between, the job can advance from the generation that
+// was restored first, so restored generations must be far apart.
+TEST_F(ClusterMembership, Restored_memberships_get_generations_that_are_at_least_1000_apart) {
+  std::vector<uint32_t> restored;
   for (const uint32_t self : {1u, 0u}) {
     out_ = {};
-    be(self, Generation{self == 1 ? 5u : 2u});  // node 0 was frozen since
+    start_node(self, Generation{self == 1 ? 5u : 2u});  // node 0 has been frozen since generation 2
     if (self == 1) on(PeerLost{NodeId{0}, "gone"});
     out_.proposals.clear();
     for (int i = 0; i < 2; ++i) on(MembershipStored{Membership{}});
-    for (const auto& p : out_.proposals) told.push_back(p.membership.generation.value);
+    for (const auto& p : out_.proposals) restored.push_back(p.membership.generation.value);
   }
-  ASSERT_EQ(told.size(), 4u);
-  std::sort(told.begin(), told.end());
-  for (size_t i = 1; i < told.size(); ++i) EXPECT_GE(told[i] - told[i - 1], 1000u);
+  ASSERT_EQ(restored.size(), 4u);
+  std::sort(restored.begin(), restored.end());
+  for (size_t i = 1; i < restored.size(); ++i) EXPECT_GE(restored[i] - restored[i - 1], 1000u);
 }
 
-TEST_F(InTheMembership, Where_the_leader_is_gone_too_whoever_knows_the_membership_tells_the_store) {
-  be(1);
+TEST_F(ClusterMembership, Another_member_restores_a_lost_membership_if_the_leader_is_lost_too) {
+  start_node(1);
   link({0, 2});
   on(MembershipStored{Membership{}});
-  EXPECT_TRUE(out_.proposals.empty());  // the leader will do it
+  EXPECT_TRUE(out_.proposals.empty());  // restoring it is left to the leader
   on(PeerLost{NodeId{0}, "gone"});
   out_.proposals.clear();
   on(MembershipStored{Membership{}});
   ASSERT_EQ(out_.proposals.size(), 1u);
   EXPECT_EQ(out_.proposals[0].membership.generation, Generation{1000});
-  EXPECT_EQ(wanted(), "0.10 1.11 2.12");
+  EXPECT_EQ(proposed_members(), "0.10 1.11 2.12");
   on(MembershipStored{out_.proposals[0].membership});
   wait(seconds(2), {2});
-  EXPECT_EQ(wanted(), "1.11 2.12");
+  EXPECT_EQ(proposed_members(), "1.11 2.12");
 }
 
-TEST_F(InTheMembership, Where_the_job_has_begun_anew_who_is_of_the_one_before_is_out) {
-  be(1);
-  on(MembershipStored{three(Generation{1})});
+TEST_F(ClusterMembership, A_node_of_an_earlier_run_is_fenced_when_the_job_has_restarted) {
+  start_node(1);
+  on(MembershipStored{three_members(Generation{1})});
   EXPECT_FALSE(fenced());
-  on(MembershipStored{three(Generation{1}, 50)});
+  on(MembershipStored{three_members(Generation{1}, 50)});
   EXPECT_TRUE(fenced());
 }
 
-TEST_F(InTheMembership, Who_slept_through_the_end_of_the_job_ends_and_tells_the_store_nothing) {
+TEST_F(ClusterMembership, A_node_that_missed_the_end_of_the_job_ends_without_writing_to_the_store) {
   for (const uint32_t self : {0u, 2u, 3u}) {  // the last one waits to join
     for (const bool finished : {true, false}) {
       out_ = {};
-      be(self, Generation{4});
+      start_node(self, Generation{4});
       on(MembershipStored{Membership{.generation = Generation{5}, .finished = finished}});
-      ASSERT_NE(end_of(out_), nullptr) << self;
-      EXPECT_TRUE(end_of(out_)->left);
-      EXPECT_EQ(exit_status(*end_of(out_)), finished ? kDoneStatus : kEarlyStatus);
+      ASSERT_NE(find_job_over(out_), nullptr) << self;
+      EXPECT_TRUE(find_job_over(out_)->left);
+      EXPECT_EQ(exit_status(*find_job_over(out_)), finished ? kDoneStatus : kEarlyStatus);
       EXPECT_TRUE(out_.proposals.empty());
     }
   }
 }
 
-TEST_F(InTheMembership, Where_a_job_has_ended_well_another_one_may_begin) {
+TEST_F(ClusterMembership, A_new_job_can_begin_when_the_store_records_the_end_of_an_earlier_one) {
   ClusterOptions options;
   options.nodes = 2;
   options.address = options.rendezvous = "tcp:a:1";
@@ -454,13 +465,13 @@ TEST_F(InTheMembership, Where_a_job_has_ended_well_another_one_may_begin) {
   on(MembershipStored{Membership{Generation{5}, {}}});
   ASSERT_FALSE(out_.sends.empty());
   EXPECT_EQ(out_.sends[0].kind, Kind::join);
-  EXPECT_EQ(end_of(out_), nullptr);
+  EXPECT_EQ(find_job_over(out_), nullptr);
 }
 
-TEST_F(InTheMembership, Where_another_run_has_the_store_a_job_continues_until_somebody_is_missed) {
-  be(0, Generation{7});
+TEST_F(ClusterMembership, If_another_run_owns_the_store_the_job_continues_until_a_member_is_lost) {
+  start_node(0, Generation{7});
   link({1, 2});
-  on(MembershipStored{three(Generation{2}, 50)});
+  on(MembershipStored{three_members(Generation{2}, 50)});
   wait(seconds(5), {1, 2});
   EXPECT_TRUE(out_.proposals.empty());
   EXPECT_FALSE(fenced());
@@ -469,92 +480,94 @@ TEST_F(InTheMembership, Where_another_run_has_the_store_a_job_continues_until_so
   EXPECT_TRUE(fenced());
 }
 
-struct Boom : Fail {
-  Boom(uint32_t of, bool only) {
-    worker = WorkerId{of};
+struct WorkerFailureCall : Fail {
+  WorkerFailureCall(uint32_t worker_id, bool fails_alone) {
+    worker = WorkerId{worker_id};
     text = "boom";
-    alone = only;
+    alone = fails_alone;
   }
 };
 
-TEST_F(InTheMembership, A_newcomer_hears_the_end_from_a_leader_whom_it_does_not_know_yet) {
-  be(3, Generation{4});
+TEST_F(ClusterMembership,
+       A_joining_node_accepts_the_end_of_the_job_from_a_leader_it_does_not_know_yet) {
+  start_node(3, Generation{4});
   on(PeerUp{NodeId{1}});
-  say(1, Kind::end, End{false, 0, "all is lost", false}.encode());
-  ASSERT_NE(end_of(out_), nullptr);
-  EXPECT_EQ(end_of(out_)->reason, "all is lost");
+  receive(1, Kind::end, End{false, 0, "all is lost", false}.encode());
+  ASSERT_NE(find_job_over(out_), nullptr);
+  EXPECT_EQ(find_job_over(out_)->reason, "all is lost");
 }
 
-TEST_F(InTheMembership, A_leader_whose_worker_fails_alone_goes_and_tells_nobody_to_end) {
+TEST_F(ClusterMembership, A_leader_whose_worker_fails_alone_exits_without_ending_the_job) {
   for (const bool alone : {true, false}) {
     out_ = {};
-    be(0);
+    start_node(0);
     link({1, 2});
-    Boom fail(0, alone);
+    WorkerFailureCall fail(0, alone);
     on(CallPosted{&fail});
-    const bool told = std::any_of(out_.sends.begin(), out_.sends.end(),
-                                  [](const auto& s) { return s.kind == Kind::end; });
-    EXPECT_EQ(told, !alone);
+    const bool sent_end = std::any_of(out_.sends.begin(), out_.sends.end(),
+                                      [](const auto& s) { return s.kind == Kind::end; });
+    EXPECT_EQ(sent_end, !alone);
     if (!alone) continue;
-    ASSERT_NE(end_of(out_), nullptr);
-    EXPECT_TRUE(end_of(out_)->alone);
-    EXPECT_EQ(end_of(out_)->reason, "node 0, worker 0: boom");
+    ASSERT_NE(find_job_over(out_), nullptr);
+    EXPECT_TRUE(find_job_over(out_)->alone);
+    EXPECT_EQ(find_job_over(out_)->reason, "node 0, worker 0: boom");
   }
 }
 
-TEST_F(InTheMembership,
-       Another_node_whose_worker_fails_alone_tells_the_leader_and_goes_when_it_is_out) {
-  be(2);
+TEST_F(ClusterMembership,
+       A_member_whose_worker_fails_alone_reports_it_and_exits_once_it_is_removed) {
+  start_node(2);
   link({0, 1});
-  Boom fail(2, true);
+  WorkerFailureCall fail(2, true);
   on(CallPosted{&fail});
   ASSERT_FALSE(out_.sends.empty());
-  const auto told = Failed::decode(out_.sends.back().body);
-  ASSERT_TRUE(told);
-  EXPECT_EQ(told->what, Failed::What::alone);
-  EXPECT_EQ(end_of(out_), nullptr);
-  Membership membership = three(Generation{2});
+  const auto report = Failed::decode(out_.sends.back().body);
+  ASSERT_TRUE(report);
+  EXPECT_EQ(report->what, Failed::What::alone);
+  EXPECT_EQ(find_job_over(out_), nullptr);
+  Membership membership = three_members(Generation{2});
   membership.members.pop_back();
   on(MembershipStored{membership});
-  ASSERT_NE(end_of(out_), nullptr);
-  EXPECT_TRUE(end_of(out_)->alone);
-  EXPECT_EQ(end_of(out_)->reason, "node 2, worker 2: boom");
+  ASSERT_NE(find_job_over(out_), nullptr);
+  EXPECT_TRUE(find_job_over(out_)->alone);
+  EXPECT_EQ(find_job_over(out_)->reason, "node 2, worker 2: boom");
 }
 
-TEST_F(InTheMembership, A_leader_continues_without_a_node_whose_worker_failed_alone) {
-  be(0);
+TEST_F(ClusterMembership, A_leader_continues_without_a_node_whose_worker_failed_alone) {
+  start_node(0);
   link({1, 2});
-  say(2, Kind::failed, Failed{Failed::What::alone, 7, "boom"}.encode());  // there is no node 7
-  EXPECT_EQ(wanted(), "0.10 1.11");
-  EXPECT_TRUE(said("node 2, worker 7: boom"));
+  receive(2, Kind::failed,
+          Failed{Failed::What::alone, 7, "boom"}.encode());  // 7 is a worker, not a node
+  EXPECT_EQ(proposed_members(), "0.10 1.11");
+  EXPECT_TRUE(logged("node 2, worker 7: boom"));
 }
 
-TEST_F(InTheMembership, A_running_job_takes_a_node_in_when_it_has_read_its_data) {
-  be(0);
+TEST_F(ClusterMembership, A_running_job_admits_a_node_only_after_it_has_loaded_its_data) {
+  start_node(0);
   link({1, 2});
-  for (uint32_t n = 0; n < 3; ++n) say(n, Kind::ready, Ready{}.encode());
-  ask_in(3, 13, true);
-  EXPECT_EQ(wanted(), "");
-  ask_in(3, 13);
-  EXPECT_EQ(wanted(), "0.10 1.11 2.12 3.13");
+  for (uint32_t n = 0; n < 3; ++n) receive(n, Kind::ready, Ready{}.encode());
+  request_join(3, 13, true);
+  EXPECT_EQ(proposed_members(), "");
+  request_join(3, 13);
+  EXPECT_EQ(proposed_members(), "0.10 1.11 2.12 3.13");
 }
 
-TEST_F(InTheMembership, A_running_job_refuses_a_node_with_other_data) {
-  be(0);
+TEST_F(ClusterMembership, A_running_job_refuses_a_node_with_different_data) {
+  start_node(0);
   link({1, 2});
   Ready ready;
   ready.data = {7, 900};
-  for (uint32_t n = 0; n < 3; ++n) say(n, Kind::ready, ready.encode());
-  ask_in(3, 13, false, {8, 890});
-  EXPECT_EQ(wanted(), "");
-  EXPECT_TRUE(said("node 3 has read other data than node 0"));
-  ask_in(3, 13, false, {7, 900});
-  EXPECT_EQ(wanted(), "0.10 1.11 2.12 3.13");
+  for (uint32_t n = 0; n < 3; ++n) receive(n, Kind::ready, ready.encode());
+  request_join(3, 13, false, {8, 890});
+  EXPECT_EQ(proposed_members(), "");
+  EXPECT_TRUE(logged("node 3 has read other data than node 0"));
+  request_join(3, 13, false, {7, 900});
+  EXPECT_EQ(proposed_members(), "0.10 1.11 2.12 3.13");
 }
 
-TEST_F(InTheMembership, A_node_that_joins_a_running_job_asks_again_when_it_has_read_its_data) {
-  reads_ = true;
-  be(3, Generation{4});
+TEST_F(ClusterMembership, A_joining_node_repeats_its_request_when_it_has_loaded_its_data) {
+  loads_data_first_ = true;
+  start_node(3, Generation{4});
   on(PeerUp{NodeId{0}});
   ASSERT_EQ(out_.sends.size(), 1u);
   EXPECT_TRUE(Join::decode(out_.sends[0].body)->is_loading_data);
@@ -563,38 +576,39 @@ TEST_F(InTheMembership, A_node_that_joins_a_running_job_asks_again_when_it_has_r
   EXPECT_FALSE(Join::decode(out_.sends[1].body)->is_loading_data);
 }
 
-TEST_F(InTheMembership, A_node_that_is_asked_to_leave_while_it_reads_does_so_alone) {
-  reads_ = true;
-  be(0);
+TEST_F(ClusterMembership,
+       A_node_that_is_asked_to_leave_while_loading_data_leaves_without_ending_the_job) {
+  loads_data_first_ = true;
+  start_node(0);
   link({1, 2});
-  say(2, Kind::ask_leave, AskLeave{}.encode());
-  EXPECT_EQ(wanted(), "0.10 1.11");
+  receive(2, Kind::ask_leave, AskLeave{}.encode());
+  EXPECT_EQ(proposed_members(), "0.10 1.11");
   const Membership next = out_.proposals.back().membership;
-  for (const uint32_t self : {0u, 2u, 3u}) {  // the leader, a member, and one that is to join
+  for (const uint32_t self : {0u, 2u, 3u}) {  // the leader, a member, and a joining node
     out_ = {};
-    be(self);
+    start_node(self);
     link({1});
     on(LeaveAsked{});
     if (self == 2) on(MembershipStored{next});
-    ASSERT_NE(end_of(out_), nullptr) << self;
-    EXPECT_TRUE(end_of(out_)->ok && end_of(out_)->left);
+    ASSERT_NE(find_job_over(out_), nullptr) << self;
+    EXPECT_TRUE(find_job_over(out_)->ok && find_job_over(out_)->left);
   }
 }
 
-TEST_F(InTheMembership, A_node_that_was_asked_to_leave_and_then_leads_does_not_stop_the_job) {
-  be(1);
+TEST_F(ClusterMembership, A_node_that_was_asked_to_leave_and_then_leads_does_not_stop_the_job) {
+  start_node(1);
   link({0, 2});
   on(LeaveAsked{});
   on(MembershipStored{without_node_0()});
-  ASSERT_NE(end_of(out_), nullptr);
-  EXPECT_TRUE(end_of(out_)->left);
+  ASSERT_NE(find_job_over(out_), nullptr);
+  EXPECT_TRUE(find_job_over(out_)->left);
 }
 
 // Node 0 leads, and its tables have asked for rebalancing before the work began.
-class Rebalancing : public InTheMembership {
+class Rebalancing : public ClusterMembership {
  protected:
-  void ask(const Membership& membership = three(Generation{2})) {
-    be(0);
+  void request_rebalancing(const Membership& membership = three_members(Generation{2})) {
+    start_node(0);
     link({1, 2});
     on(MembershipStored{membership});
     on(Notice{RebalanceReady{}});
@@ -605,18 +619,19 @@ class Rebalancing : public InTheMembership {
   void start(const Membership& membership) {
     Ready ready;
     ready.needs_leaving_nodes = !membership.leaving.empty();
-    for (uint32_t n = 0; n < 3; ++n) tell(n, Kind::ready, ready.encode());
-    tell(0, Kind::start, Start{.needs_leaving_nodes = ready.needs_leaving_nodes}.encode());
+    for (uint32_t n = 0; n < 3; ++n) receive_in_current_generation(n, Kind::ready, ready.encode());
+    receive_in_current_generation(0, Kind::start,
+                                  Start{.needs_leaving_nodes = ready.needs_leaving_nodes}.encode());
   }
-  void tell(uint32_t from, Kind kind, Bytes body) {
+  void receive_in_current_generation(uint32_t from, Kind kind, Bytes body) {
     on(MessageArrived{{NodeId{from}, NodeId{0}, generation_, kind, std::move(body)}});
   }
-  // What is proposed within the next seconds.
-  std::string proposed() {
+  // Waits for three seconds and returns the members that were proposed in that time, if any.
+  std::string next_proposal() {
     out_.proposals.clear();
     wait(seconds(3), {1, 2});
-    EXPECT_EQ(end_of(out_), nullptr);
-    return wanted();
+    EXPECT_EQ(find_job_over(out_), nullptr);
+    return proposed_members();
   }
   void defer(bool begins) {
     DeferRebalancing call(begins);
@@ -626,65 +641,65 @@ class Rebalancing : public InTheMembership {
   static constexpr const char* kSameMembers = "0.10 1.11 2.12";
 };
 
-TEST_F(Rebalancing, It_takes_one_generation_with_the_same_members) {
-  ask();
-  ASSERT_EQ(proposed(), kSameMembers);
+TEST_F(Rebalancing, Rebalancing_takes_one_new_generation_with_the_same_members) {
+  request_rebalancing();
+  ASSERT_EQ(next_proposal(), kSameMembers);
   const Membership next = out_.proposals.back().membership;
   EXPECT_EQ(next.generation, Generation{3});
   EXPECT_TRUE(next.begun);
   on(MembershipStored{next});
   on(WorkersStopped{});
-  EXPECT_EQ(out_.lines.size(), 1u) << "although the proposal was repeated";
-  EXPECT_TRUE(said("rebalancing the tables"));
-  start(three(Generation{3}));
-  EXPECT_EQ(proposed(), "");
+  EXPECT_EQ(out_.lines.size(), 1u) << "a repeated proposal is logged only once";
+  EXPECT_TRUE(logged("rebalancing the tables"));
+  start(three_members(Generation{3}));
+  EXPECT_EQ(next_proposal(), "");
 }
 
-TEST_F(Rebalancing, Another_change_of_the_membership_replaces_it) {
-  ask();
-  on(MembershipStored{three(Generation{3})});
+TEST_F(Rebalancing, Another_change_of_the_membership_cancels_a_pending_rebalancing) {
+  request_rebalancing();
+  on(MembershipStored{three_members(Generation{3})});
   on(WorkersStopped{});
-  start(three(Generation{3}));
-  EXPECT_EQ(proposed(), "");
+  start(three_members(Generation{3}));
+  EXPECT_EQ(next_proposal(), "");
 }
 
-TEST_F(Rebalancing, It_waits_for_the_store_without_ever_ending_the_job) {
-  ask();
+TEST_F(Rebalancing, Rebalancing_waits_for_the_store_without_ending_the_job) {
+  request_rebalancing();
   on(StoreLost{"no answer"});
   wait(ClusterOptions().patience, {1, 2});
-  EXPECT_EQ(proposed(), "");
+  EXPECT_EQ(next_proposal(), "");
   EXPECT_FALSE(machine_->take_blocked_job());
-  on(MembershipStored{three(Generation{2})});
-  EXPECT_EQ(proposed(), kSameMembers);
+  on(MembershipStored{three_members(Generation{2})});
+  EXPECT_EQ(next_proposal(), kSameMembers);
 }
 
-TEST_F(Rebalancing, It_waits_while_results_are_saved) {
-  ask();
+TEST_F(Rebalancing, Rebalancing_waits_until_every_deferral_has_ended) {
+  request_rebalancing();
   defer(true), defer(true), defer(false);
-  EXPECT_EQ(proposed(), "");
+  EXPECT_EQ(next_proposal(), "");
   defer(false);
-  EXPECT_EQ(proposed(), kSameMembers);
+  EXPECT_EQ(next_proposal(), kSameMembers);
 }
 
-TEST_F(Rebalancing, It_waits_while_leaving_nodes_are_needed) {
-  Membership membership = three(Generation{2});
+TEST_F(Rebalancing, Rebalancing_waits_while_leaving_nodes_are_needed) {
+  Membership membership = three_members(Generation{2});
   membership.leaving = {membership.members.back()};
   membership.members.pop_back();
-  ask(membership);
-  EXPECT_EQ(proposed(), "");
-  for (uint32_t n = 0; n < 3; ++n) tell(n, Kind::ready, Ready{}.encode());
-  ASSERT_EQ(proposed(), "0.10 1.11");
+  request_rebalancing(membership);
+  EXPECT_EQ(next_proposal(), "");
+  for (uint32_t n = 0; n < 3; ++n) receive_in_current_generation(n, Kind::ready, Ready{}.encode());
+  ASSERT_EQ(next_proposal(), "0.10 1.11");
   EXPECT_TRUE(out_.proposals.back().membership.leaving.empty());
 }
 
-TEST_F(Rebalancing, A_job_that_is_shutting_down_does_without_it) {
-  ask();
-  tell(1, Kind::ask_leave, AskLeave{.whole_job = true}.encode());
-  EXPECT_EQ(proposed(), "");
+TEST_F(Rebalancing, A_job_that_is_shutting_down_does_not_rebalance) {
+  request_rebalancing();
+  receive_in_current_generation(1, Kind::ask_leave, AskLeave{.whole_job = true}.encode());
+  EXPECT_EQ(next_proposal(), "");
 }
 
-TEST_F(InTheMembership, When_only_those_are_left_who_have_not_worked_the_job_ends) {
-  be(1);
+TEST_F(ClusterMembership, The_job_ends_when_only_nodes_that_have_not_trained_yet_remain) {
+  start_node(1);
   Membership membership{Generation{3}, {{NodeId{1}, "tcp:a:1", 1, WorkerId{0}, 11}}};
   membership.begun = true;
   on(MembershipStored{membership});

@@ -11,7 +11,7 @@
 namespace hemiola {
 namespace {
 
-TEST(ClusterStateMachine, Options_that_make_no_sense_are_refused_at_once) {
+TEST(ClusterStateMachine, Invalid_options_are_rejected_by_the_constructor) {
   ClusterOptions options;
   options.workers = 0;
   EXPECT_THROW(ClusterStateMachine{options}, Error);
@@ -52,7 +52,7 @@ TEST(ClusterStateMachine, A_call_before_the_start_is_answered_with_an_error) {
             "the job has not started: workers call after JobStarted");
 }
 
-TEST(ClusterStateMachine, Messages_of_an_generation_that_is_over_change_nothing) {
+TEST(ClusterStateMachine, A_message_of_a_past_generation_is_dropped_and_logged) {
   NodeCore core(NodeId{0});
   core.add(StateMachineId::cluster, std::make_unique<ClusterStateMachine>(ClusterOptions{}));
   Outbox out;
@@ -64,7 +64,7 @@ TEST(ClusterStateMachine, Messages_of_an_generation_that_is_over_change_nothing)
   EXPECT_EQ(out.lines[0].text, "dropped a message of another generation from node 0");
 }
 
-TEST(ClusterStateMachine, Another_machine_may_end_the_job_and_all_hear_why) {
+TEST(ClusterStateMachine, Another_state_machine_can_end_the_job_and_all_nodes_get_its_reason) {
   Harness h(3, 1);
   h.start_all();
   h.deliver_all();
@@ -75,7 +75,7 @@ TEST(ClusterStateMachine, Another_machine_may_end_the_job_and_all_hear_why) {
   EXPECT_EQ(h.over(0)->reason, "node 1: rows of table 0 have two lengths");
 }
 
-TEST(ClusterStateMachine, A_refusal_by_the_link_ends_the_node_without_further_tries) {
+TEST(ClusterStateMachine, A_connection_that_the_peer_rejects_ends_the_node_without_retries) {
   ClusterOptions options;
   options.self = NodeId{1}, options.nodes = 2;
   options.address = "tcp:b:1", options.rendezvous = "tcp:a:1";
@@ -164,8 +164,8 @@ TEST(ClusterStateMachine, A_peer_is_not_silent_while_its_link_reports_arriving_d
   EXPECT_TRUE(h.over(0));
 }
 
-// Whatever a peer sends, at worst a node ends with a reason.
-TEST(ClusterStateMachine, Random_messages_never_break_a_node) {
+// An invalid message may end the job, but must never crash a node.
+TEST(ClusterStateMachine, Random_messages_never_crash_a_node) {
   constexpr Kind kKinds[] = {Kind::join,
                              Kind::membership,
                              Kind::ready,

@@ -45,7 +45,7 @@ struct TreeJob {
     harness.deliver_all();
   }
 
-  // The worker has done one block, and closes the pass with the number of the round.
+  // The worker reports one finished block and closes the pass whose number is `round`.
   void close_pass(uint32_t worker, uint32_t round) {
     auto call = std::make_shared<Reduce>();
     call->round = round;

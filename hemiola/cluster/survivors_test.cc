@@ -40,12 +40,12 @@ std::string removed(uint32_t nodes, const Pairs& failed) {
   return removed(nodes, seen_by_node_0(nodes, failed));
 }
 
-TEST(Survivors, Of_one_failed_link_the_junior_end_goes) {
+TEST(Survivors, The_newer_member_of_a_single_failed_link_is_removed) {
   EXPECT_EQ(removed(3, {{1, 2}}), "2");
   EXPECT_EQ(removed(3, {{0, 1}}), "1");
 }
 
-TEST(Survivors, A_node_with_several_failed_links_goes_alone_even_if_it_decides) {
+TEST(Survivors, Only_the_node_with_several_failed_links_is_removed_even_if_it_is_deciding) {
   EXPECT_EQ(removed(4, {{1, 2}, {1, 3}}), "1");
   EXPECT_EQ(removed(4, {{0, 2}, {0, 3}}), "0");
   Connectivity known = seen_by_node_0(4, {{0, 2}, {0, 3}});
@@ -84,7 +84,7 @@ TEST(Survivors, A_choice_waits_if_a_link_that_it_cannot_see_could_cost_rows) {
     return choose_survivors(membership_of(5), seen_by_node_0(5, failed)).waiting_may_save_rows;
   };
   EXPECT_TRUE(waits({{0, 1}, {0, 4}}));   // both are neighbours of node 0
-  EXPECT_FALSE(waits({{0, 1}, {0, 3}}));  // node 3 could go as well
+  EXPECT_FALSE(waits({{0, 1}, {0, 3}}));  // node 3 could be removed as well
 }
 
 TEST(Survivors, Overdue_links_show_which_end_of_a_failed_link_is_at_fault) {
@@ -102,7 +102,7 @@ TEST(Survivors, A_node_that_reaches_nobody_has_no_quorum_unless_the_others_have_
   EXPECT_EQ(removed(4, known), "123");
 }
 
-TEST(Survivors, A_closed_connection_is_no_proof_of_an_end_while_others_reach_the_node) {
+TEST(Survivors, A_node_that_seems_to_have_exited_is_kept_while_others_still_reach_it) {
   Connectivity known = seen_by_node_0(4, {{0, 2}, {0, 3}});
   known.ended = {NodeId{2}, NodeId{3}};
   EXPECT_EQ(removed(4, known), "0");
@@ -115,7 +115,7 @@ TEST(Survivors, Leaving_nodes_continue_if_the_member_that_was_to_take_over_is_si
   EXPECT_TRUE(choose_survivors(membership, seen_by_node_0(2, {{0, 1}})).has_quorum());
 }
 
-TEST(Survivors, The_search_ends_soon_however_many_links_have_failed) {
+TEST(Survivors, The_search_terminates_with_fifty_failed_links_among_256_nodes) {
   Pairs failed;
   for (uint32_t n = 1; n < 200; n += 4) failed.emplace_back(n, n + 1);
   const Survivors survivors = choose_survivors(membership_of(256), seen_by_node_0(256, failed));

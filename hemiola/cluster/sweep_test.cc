@@ -1,5 +1,6 @@
-// Whole jobs under random schedules: which message comes next, who is slow, who crashes. Each seed
-// is one job; with HEMIOLA_CLUSTER_SEED=n in the environment the test replays one and prints it.
+// Runs whole jobs under random schedules. The seed decides which message arrives next, which worker
+// is slow and which node crashes. With HEMIOLA_CLUSTER_SEED=n in the environment, a test replays
+// only that seed and prints its log.
 #include <gtest/gtest.h>
 
 #include <cstdlib>
@@ -13,9 +14,9 @@ namespace {
 constexpr uint32_t kPasses = 2;
 
 struct Job {
-  explicit Job(uint64_t seed) : random(seed), harness(count(5), count(3)) {
-    const uint32_t rows = count(5);
-    const uint32_t columns = count(5);
+  explicit Job(uint64_t seed) : random(seed), harness(random_count(5), random_count(3)) {
+    const uint32_t rows = random_count(5);
+    const uint32_t columns = random_count(5);
     auto grid = std::make_shared<BlockPlan>();
     for (uint32_t b = 0; b < rows * columns; ++b) {
       grid->blocks.push_back({1, b / columns, b % columns});
@@ -25,7 +26,7 @@ struct Job {
     steps.resize(harness.workers());
   }
 
-  uint32_t count(uint64_t most) { return static_cast<uint32_t>(1 + random.below(most)); }
+  uint32_t random_count(uint64_t most) { return static_cast<uint32_t>(1 + random.below(most)); }
 
   Random random;
   Harness harness;
@@ -41,7 +42,8 @@ struct Job {
   std::vector<Step> steps;  // by worker
 };
 
-// A worker's life: all blocks of a pass, a sum, the next pass, the finish.
+// Posts the worker's next call if its last one has completed. In each pass a worker asks for blocks
+// until none are left and then joins an all-reduce. After the last pass it finishes.
 void advance_worker(Job& job, WorkerId worker) {
   Job::Step& step = job.steps[worker.value];
   if (step.finishing) return;
@@ -77,17 +79,18 @@ void advance_worker(Job& job, WorkerId worker) {
   job.harness.post(std::move(next), worker);
 }
 
-using Disturb = std::function<void(Job&)>;  // called before each step
+using FaultInjector = std::function<void(Job&)>;  // called before each step
 
-bool all_over(const Job& job, uint32_t nodes, std::optional<uint32_t> gone) {
+bool all_over(const Job& job, uint32_t nodes, std::optional<uint32_t> crashed_node) {
   for (uint32_t n = 0; n < nodes; ++n) {
-    if (n != gone && !job.harness.over(n)) return false;
+    if (n != crashed_node && !job.harness.over(n)) return false;
   }
   return true;
 }
 
-// Runs until all nodes are over, except `gone`.
-void play(Job& job, const Disturb& disturb, const std::optional<uint32_t>& gone = {}) {
+// Runs the job until it has ended on all nodes except `crashed_node`.
+void run_random_schedule(Job& job, const FaultInjector& inject_fault,
+                         const std::optional<uint32_t>& crashed_node = {}) {
   const auto nodes = job.harness.nodes();
   job.harness.show_messages(true);
   std::vector<uint32_t> order(nodes);
@@ -97,12 +100,12 @@ void play(Job& job, const Disturb& disturb, const std::optional<uint32_t>& gone 
     for (uint64_t i = job.random.below(4); i > 0; --i) job.harness.deliver_one(job.random);
     job.harness.start(n);
   }
-  for (int i = 0; i < 20'000 && !all_over(job, nodes, gone); ++i) {
-    disturb(job);
+  for (int i = 0; i < 20'000 && !all_over(job, nodes, crashed_node); ++i) {
+    inject_fault(job);
     if (job.random.chance(0.3)) {
       const auto w = static_cast<uint32_t>(job.random.below(job.steps.size()));
       const uint32_t node = job.harness.node_of_worker(WorkerId{w});
-      if (node != gone && job.harness.started(node) && !job.harness.over(node)) {
+      if (node != crashed_node && job.harness.started(node) && !job.harness.over(node)) {
         advance_worker(job, WorkerId{w});
       }
     } else if (!job.harness.deliver_one(job.random) || job.random.chance(0.02)) {
@@ -110,7 +113,7 @@ void play(Job& job, const Disturb& disturb, const std::optional<uint32_t>& gone 
     }
     if (!job.harness.violation().empty()) return;
   }
-  EXPECT_TRUE(all_over(job, nodes, gone)) << "the job did not end";
+  EXPECT_TRUE(all_over(job, nodes, crashed_node)) << "the job did not end";
 }
 
 std::vector<uint64_t> seeds(uint64_t count) {
@@ -120,7 +123,7 @@ std::vector<uint64_t> seeds(uint64_t count) {
   return all;
 }
 
-// Returns true if the seed failed: the caller stops at the first.
+// Returns true if this seed has failed, so that the caller can stop at the first such seed.
 bool failed(Job& job, uint64_t seed) {
   if (std::getenv("HEMIOLA_CLUSTER_SEED")) std::cout << job.harness.take_log();
   EXPECT_EQ(job.harness.violation(), "");
@@ -131,10 +134,10 @@ bool failed(Job& job, uint64_t seed) {
   return testing::Test::HasFailure();
 }
 
-TEST(ClusterSweep, Every_schedule_assigns_each_block_once_and_ends_well) {
+TEST(ClusterSweep, Every_schedule_assigns_each_block_once_and_ends_successfully) {
   for (uint64_t seed : seeds(1500)) {
     Job job(seed);
-    play(job, [](Job&) {});
+    run_random_schedule(job, [](Job&) {});
     for (uint32_t n = 0; n < job.harness.nodes(); ++n) {
       EXPECT_TRUE(job.harness.over(n) && job.harness.over(n)->ok);
     }
@@ -147,30 +150,33 @@ TEST(ClusterSweep, Every_schedule_assigns_each_block_once_and_ends_well) {
   }
 }
 
-TEST(ClusterSweep, A_node_that_fails_at_any_moment_after_the_start_ends_all_with_one_reason) {
+TEST(ClusterSweep,
+     A_crash_at_any_moment_ends_all_nodes_and_with_one_reason_if_the_leader_survives) {
   size_t crashed = 0;
   for (uint64_t seed : seeds(1500)) {
     Job job(seed);
     const auto nodes = job.harness.nodes();
     if (nodes == 1) continue;
     const auto victim = static_cast<uint32_t>(job.random.below(nodes));
-    std::optional<uint32_t> gone;
-    uint64_t left = job.random.below(200);
-    const Disturb kill = [&](Job& j) {
-      if (gone || !j.harness.started(victim) || j.harness.over(victim) || left-- > 0) return;
-      gone = victim;
+    std::optional<uint32_t> crashed_node;
+    uint64_t steps_until_failure = job.random.below(200);
+    const FaultInjector kill = [&](Job& j) {
+      if (crashed_node || !j.harness.started(victim) || j.harness.over(victim) ||
+          steps_until_failure-- > 0)
+        return;
+      crashed_node = victim;
       ++crashed;
       j.harness.lose(victim, "connection reset");
     };
-    play(job, kill, gone);
-    if (gone) {
+    run_random_schedule(job, kill, crashed_node);
+    if (crashed_node) {
       std::set<std::string> reasons;
       for (uint32_t n = 0; n < nodes; ++n) {
-        if (n == *gone || !job.harness.over(n)) continue;
+        if (n == *crashed_node || !job.harness.over(n)) continue;
         EXPECT_FALSE(job.harness.over(n)->reason.empty());
         reasons.insert(job.harness.over(n)->reason);
       }
-      EXPECT_LE(reasons.size(), *gone == 0 ? nodes : 1u) << *reasons.begin();
+      EXPECT_LE(reasons.size(), *crashed_node == 0 ? nodes : 1u) << *reasons.begin();
     }
     if (failed(job, seed)) return;
   }
@@ -182,17 +188,19 @@ TEST(ClusterSweep, A_worker_that_fails_at_any_moment_is_named_on_all_nodes) {
     Job job(seed);
     const WorkerId worker{static_cast<uint32_t>(job.random.below(job.steps.size()))};
     const uint32_t node = job.harness.node_of_worker(worker);
-    uint64_t left = job.random.below(100);
-    bool thrown = false;
-    play(job, [&](Job& j) {
-      if (thrown || !j.harness.started(node) || j.harness.over(node) || left-- > 0) return;
+    uint64_t steps_until_failure = job.random.below(100);
+    bool has_failed = false;
+    run_random_schedule(job, [&](Job& j) {
+      if (has_failed || !j.harness.started(node) || j.harness.over(node) ||
+          steps_until_failure-- > 0)
+        return;
       if (j.steps[worker.value].finishing) return;
-      thrown = j.steps[worker.value].finishing = true;
+      has_failed = j.steps[worker.value].finishing = true;
       auto fail = std::make_unique<Fail>();
       fail->text = "boom";
       j.harness.post(std::move(fail), worker);
     });
-    for (uint32_t n = 0; thrown && n < job.harness.nodes(); ++n) {
+    for (uint32_t n = 0; has_failed && n < job.harness.nodes(); ++n) {
       ASSERT_TRUE(job.harness.over(n));
       EXPECT_EQ(job.harness.over(n)->reason, "node " + std::to_string(node) + ", worker " +
                                                  std::to_string(worker.value) + ": boom");
@@ -201,7 +209,8 @@ TEST(ClusterSweep, A_worker_that_fails_at_any_moment_is_named_on_all_nodes) {
   }
 }
 
-// Controls: violations made on purpose by changing messages, which the sweep must catch.
+// For negative controls: runs 40 jobs whose messages `tamper` corrupts, and returns in how many of
+// them the harness detects a violated invariant.
 size_t caught(const std::function<void(Envelope&)>& tamper) {
   size_t caught = 0;
   for (uint64_t seed = 0; seed < 40; ++seed) {
@@ -222,7 +231,7 @@ size_t caught(const std::function<void(Envelope&)>& tamper) {
   return caught;
 }
 
-TEST(ClusterSweep, Control_a_block_that_is_given_twice_is_caught) {
+TEST(ClusterSweep, Control_a_block_that_is_assigned_twice_is_caught) {
   std::optional<uint32_t> last;
   EXPECT_GT(caught([&](Envelope& e) {
               if (e.kind != Kind::give_block) return;

@@ -7,7 +7,7 @@ namespace {
 
 using What = Failed::What;
 
-TEST(Verdict, Each_failure_has_its_sentence) {
+TEST(Verdict, Each_kind_of_failure_is_described_in_the_reason) {
   const auto reason = [](const Failed& failed, uint32_t from) {
     const Verdict verdict = judge_failure(failed, NodeId{from}, NodeId{0});
     return verdict.reason;
@@ -26,22 +26,22 @@ TEST(Verdict, Each_failure_has_its_sentence) {
             "node 1 sent a message that makes no sense");
 }
 
-TEST(Verdict, Other_data_are_told_by_their_digest) {
+TEST(Verdict, Different_data_are_detected_by_their_fingerprint) {
   const DataFingerprint here{7, 900}, none{};
-  const auto said = [&](DataFingerprint there) {
+  const auto difference = [&](DataFingerprint there) {
     return judge_data(NodeId{2}, there, NodeId{0}, here);
   };
-  EXPECT_EQ(said(here), "");
-  EXPECT_EQ(said(none), "");
-  EXPECT_EQ(said({8, 890}),
+  EXPECT_EQ(difference(here), "");
+  EXPECT_EQ(difference(none), "");
+  EXPECT_EQ(difference({8, 890}),
             "node 2 has read other data than node 0: 890 examples, not 900; are "
             "the data files the same?");
-  EXPECT_EQ(said({8, 900}),
+  EXPECT_EQ(difference({8, 900}),
             "node 2 has read other data than node 0: as many examples, but not the "
             "same; are the data files the same?");
 }
 
-TEST(Verdict, The_absent_are_named_and_the_present_counted) {
+TEST(Verdict, Missing_nodes_are_named_and_present_nodes_are_counted) {
   ClusterOptions o;
   o.nodes = 4;
   o.address = "tcp:a:1";

@@ -11,7 +11,7 @@ TEST(Why, Times_have_one_decimal_at_most) {
   EXPECT_EQ(text_of(milliseconds(40)), "0 s");
 }
 
-TEST(Why, Nodes_are_listed_and_the_many_are_counted) {
+TEST(Why, Up_to_four_nodes_are_listed_and_the_rest_are_counted) {
   const std::vector<NodeId> nodes = {NodeId{1}, NodeId{2}, NodeId{3}, NodeId{5}, NodeId{7}};
   EXPECT_EQ(names_of(std::span(nodes).first(1)), "node 1");
   EXPECT_EQ(names_of(std::span(nodes).first(2)), "nodes 1 and 2");

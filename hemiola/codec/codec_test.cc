@@ -18,7 +18,7 @@ using test::kLengths;
 using test::Message;
 using test::normal_vector;
 
-TEST(Codec, Every_name_is_read_and_written_back) {
+TEST(Codec, Every_name_survives_parsing_and_formatting) {
   for (const char* text : kCodecs) EXPECT_EQ(CodecRule(CodecRule(text).name()), text);
   EXPECT_EQ(CodecRule("topk(0.01)").name(), "topk(0.01)");
   EXPECT_EQ(CodecRule("quantise(4, 512)").name(), "quantise(4)");
@@ -26,8 +26,8 @@ TEST(Codec, Every_name_is_read_and_written_back) {
   EXPECT_EQ(CodecRule("quantise(8,1024)").name(), "quantise(8, 1024)");
 }
 
-TEST(Codec, A_name_or_number_that_is_wrong_is_answered_with_what_is_right) {
-  const auto said = [](const char* text) -> std::string {
+TEST(Codec, An_invalid_name_or_parameter_is_rejected_with_the_valid_choices) {
+  const auto error_of = [](const char* text) -> std::string {
     try {
       make_codec(text);
     } catch (const Error& error) {
@@ -36,23 +36,23 @@ TEST(Codec, A_name_or_number_that_is_wrong_is_answered_with_what_is_right) {
     return "no complaint";
   };
   for (const char* text : {"", "None", "quantise", "quantise(4", "zip(3)", "sign(3)"}) {
-    EXPECT_NE(said(text).find("use none, bf16, quantise(BITS)"), std::string::npos) << text;
+    EXPECT_NE(error_of(text).find("use none, bf16, quantise(BITS)"), std::string::npos) << text;
   }
   for (const char* text : {"quantise(3)", "quantise()", "quantise(4.5)", "quantise(x, 256)"}) {
-    EXPECT_NE(said(text).find("must be 2, 4 or 8"), std::string::npos) << text;
+    EXPECT_NE(error_of(text).find("must be 2, 4 or 8"), std::string::npos) << text;
   }
   for (const char* text : {"quantise(4, 100)", "quantise(4, 0)", "quantise(4,)"}) {
-    EXPECT_NE(said(text).find("a multiple of 256"), std::string::npos) << text;
+    EXPECT_NE(error_of(text).find("a multiple of 256"), std::string::npos) << text;
   }
   for (const char* text : {"topk(0)", "topk(1.5)", "topk(-1)", "topk(nan)", "topk()"}) {
-    EXPECT_NE(said(text).find("above 0 and at most 1"), std::string::npos) << text;
+    EXPECT_NE(error_of(text).find("above 0 and at most 1"), std::string::npos) << text;
   }
   for (const char* text : {"lowrank(0)", "lowrank(a)", "lowrank(1000)"}) {
-    EXPECT_NE(said(text).find("from 1 to 256"), std::string::npos) << text;
+    EXPECT_NE(error_of(text).find("from 1 to 256"), std::string::npos) << text;
   }
 }
 
-TEST(Codec, A_message_has_the_size_that_was_announced_and_is_understood) {
+TEST(Codec, A_message_fits_the_announced_size_decodes_and_is_reproducible) {
   for (const char* text : kCodecs) {
     const auto codec = make_codec(text);
     for (const size_t n : kLengths) {
@@ -65,7 +65,7 @@ TEST(Codec, A_message_has_the_size_that_was_announced_and_is_understood) {
       }
       const auto y = decoded(*codec, message, n);
       for (const float v : y) EXPECT_TRUE(std::isfinite(v));
-      EXPECT_EQ(message, encoded(*codec, x)) << "the same seed gives other bytes";
+      EXPECT_EQ(message, encoded(*codec, x)) << "the same seed gives different bytes";
     }
   }
 }
@@ -82,7 +82,7 @@ TEST(Codec, Long_messages_are_as_small_as_their_names_promise) {
   EXPECT_LE(make_codec("topk(0.01)")->bytes_for(n), 7 * n / 100 + 1);
 }
 
-TEST(Codec, Adding_with_a_weight_is_adding_what_is_decoded) {
+TEST(Codec, Decode_add_equals_decoding_and_then_adding_with_the_weight) {
   for (const char* text : kCodecs) {
     const auto codec = make_codec(text);
     for (const size_t n : kLengths) {
@@ -99,16 +99,16 @@ TEST(Codec, Adding_with_a_weight_is_adding_what_is_decoded) {
   }
 }
 
-TEST(Codec, Messages_may_lie_at_any_address) {
+TEST(Codec, Messages_need_no_alignment) {
   for (const char* text : kCodecs) {
     const auto codec = make_codec(text);
     const auto x = normal_vector(1000, 3);
     const auto want = decoded(*codec, encoded(*codec, x), 1000);
-    Message room(codec->bytes_for(1000) + 4);
+    Message buffer(codec->bytes_for(1000) + 4);
     for (size_t shift = 0; shift < 4; ++shift) {
       CodecMemory memory;
       Random random(1);
-      const std::span<std::byte> part(room.data() + shift, codec->bytes_for(1000));
+      const std::span<std::byte> part(buffer.data() + shift, codec->bytes_for(1000));
       const size_t used = codec->encode(x, memory, random, part);
       std::vector<float> got(1000);
       ASSERT_EQ(codec->decode(part.first(used), got), "");
@@ -134,7 +134,7 @@ TEST(Codec, The_mean_error_is_within_the_bound) {
   }
 }
 
-TEST(Codec, The_tighter_codec_has_the_tighter_bound) {
+TEST(Codec, A_more_precise_codec_has_a_smaller_error_bound) {
   const auto bound = [](const char* text) { return make_codec(text)->error_bound(4096); };
   EXPECT_EQ(bound("none"), 0);
   EXPECT_LT(bound("bf16"), bound("quantise(8)"));
@@ -143,7 +143,7 @@ TEST(Codec, The_tighter_codec_has_the_tighter_bound) {
   EXPECT_LT(bound("topk(0.5)"), bound("topk(0.1)"));
 }
 
-TEST(Codec, What_is_not_finite_is_seen_by_the_receiver) {
+TEST(Codec, A_non_finite_value_is_still_non_finite_after_decoding) {
   for (const char* text : kCodecs) {
     const auto codec = make_codec(text);
     for (const float bad :
@@ -178,9 +178,9 @@ TEST(Codec, A_message_of_the_wrong_size_is_refused_and_changes_nothing) {
   }
 }
 
-// Messages lie in memory of their exact size, so that the address sanitizer sees each step beyond
-// them; floats lie within guards, so that every build does.
-void throw_at(const Codec& codec, const Message& message, size_t n) {
+// The message is copied to an allocation of its own, so that the address sanitizer can detect reads
+// beyond it. The output is surrounded by guard values, so that every build detects stray writes.
+void expect_decoding_in_bounds(const Codec& codec, const Message& message, size_t n) {
   const auto bytes = std::make_unique<std::byte[]>(message.size() + 1);
   if (!message.empty()) std::memcpy(bytes.get(), message.data(), message.size());
   std::vector<float> out(n + 128, 5.0f);
@@ -194,14 +194,14 @@ void throw_at(const Codec& codec, const Message& message, size_t n) {
   }
 }
 
-TEST(Codec, Any_bytes_are_refused_or_decoded_within_the_vector) {
+TEST(Codec, Decoding_arbitrary_bytes_never_writes_outside_the_vector) {
   Random random(17);
   for (const char* text : kCodecs) {
     const auto codec = make_codec(text);
     for (int i = 0; i < 3000; ++i) {
       const size_t n = random.below(700);
       Message message;
-      if (random.chance(0.5)) {  // a valid message with errors
+      if (random.chance(0.5)) {  // start from a valid message and corrupt it
         message = encoded(*codec, normal_vector(n, i), i);
         for (uint64_t flips = random.below(8); flips > 0 && !message.empty(); --flips) {
           message[random.below(message.size())] = static_cast<std::byte>(random());
@@ -211,7 +211,7 @@ TEST(Codec, Any_bytes_are_refused_or_decoded_within_the_vector) {
         message.resize(random.chance(0.7) ? codec->bytes_for(n) : random.below(3000));
         for (std::byte& b : message) b = static_cast<std::byte>(random());
       }
-      throw_at(*codec, message, n);
+      expect_decoding_in_bounds(*codec, message, n);
     }
   }
 }
@@ -250,10 +250,10 @@ TEST(Codec, Bf16_is_within_half_a_unit_of_its_last_place) {
     worst = std::max(worst, std::abs(static_cast<double>(y[i]) - x[i]) / std::abs(x[i]));
   }
   EXPECT_LE(worst, 0x1p-8);
-  EXPECT_GE(worst, 0x1p-9);  // else it was not bf16
+  EXPECT_GE(worst, 0x1p-9);  // a smaller error would mean more precision than bf16 has
   const std::vector<float> exact{0, -0.0f, 1, -1.5f, 256, 1.0078125f, 1e30f * 0};
   EXPECT_EQ(decoded(*codec, encoded(*codec, exact), exact.size()), exact);
-  // Half way between two values: to the even one.
+  // Ties are rounded to the even value.
   const std::vector<float> halfway{1.00390625f, 1.01171875f};
   EXPECT_EQ(decoded(*codec, encoded(*codec, halfway), 2), (std::vector<float>{1.0f, 1.015625f}));
 }

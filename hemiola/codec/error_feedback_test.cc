@@ -27,21 +27,22 @@ struct Sender {
   }
 };
 
-TEST(ErrorFeedback, What_was_decoded_and_what_is_left_add_up_to_what_was_given) {
+TEST(ErrorFeedback, The_decoded_vectors_and_the_residual_add_up_to_the_inputs) {
   for (const char* text : kCodecs) {
     for (const size_t n : {1u, 50u, 900u}) {
       Sender sender(text);
-      std::vector<double> given(n, 0), got(n, 0);
+      std::vector<double> input_sum(n, 0), got(n, 0);
       for (uint64_t step = 0; step < 200; ++step) {
         const auto x = normal_vector(n, step);
         const auto sent = sender.send(x);
         for (size_t i = 0; i < n; ++i) {
-          given[i] += x[i];
+          input_sum[i] += x[i];
           got[i] += sent[i];
         }
       }
       for (size_t i = 0; i < n; ++i) {
-        EXPECT_NEAR(got[i] + sender.feedback.residual()[i], given[i], 2e-3) << text << " of " << n;
+        EXPECT_NEAR(got[i] + sender.feedback.residual()[i], input_sum[i], 2e-3)
+            << text << " of " << n;
       }
     }
   }
@@ -50,23 +51,23 @@ TEST(ErrorFeedback, What_was_decoded_and_what_is_left_add_up_to_what_was_given) 
 TEST(ErrorFeedback, Whole_numbers_through_topk_are_conserved_exactly) {
   Sender sender("topk(0.05)");
   constexpr size_t n = 400;
-  std::vector<float> given(n, 0.0f), got(n, 0.0f);
+  std::vector<float> input_sum(n, 0.0f), got(n, 0.0f);
   Random random(6);
   for (int step = 0; step < 500; ++step) {
     std::vector<float> x(n);
     for (float& v : x) v = static_cast<float>(static_cast<int>(random.below(21)) - 10);
     const auto sent = sender.send(x);
     for (size_t i = 0; i < n; ++i) {
-      given[i] += x[i];
+      input_sum[i] += x[i];
       got[i] += sent[i];
     }
   }
   sender.feedback.drain_residual(got, 1, false);
-  EXPECT_EQ(got, given);
+  EXPECT_EQ(got, input_sum);
   EXPECT_TRUE(sender.feedback.residual().empty());
 }
 
-TEST(ErrorFeedback, The_residual_is_taken_back_once) {
+TEST(ErrorFeedback, Draining_adds_the_residual_only_once) {
   Sender sender("sign");
   const auto x = normal_vector(100, 1);
   auto got = sender.send(x);
@@ -77,21 +78,21 @@ TEST(ErrorFeedback, The_residual_is_taken_back_once) {
   EXPECT_EQ(got, before);
 }
 
-TEST(ErrorFeedback, Of_a_message_that_never_arrived_all_is_taken_back) {
+TEST(ErrorFeedback, After_an_unsent_message_the_residual_from_before_it_is_drained) {
   Sender sender("topk(0.1)");
-  std::vector<float> given(50, 0.0f), got(50, 0.0f);
+  std::vector<float> input_sum(50, 0.0f), got(50, 0.0f);
   for (uint64_t step = 0; step < 5; ++step) {
     std::vector<float> x(50);
     for (size_t i = 0; i < 50; ++i) x[i] = static_cast<float>((i * 7 + step) % 11);
     const auto sent = sender.send(x);
     if (step == 4) break;
-    for (size_t i = 0; i < 50; ++i) given[i] += x[i], got[i] += sent[i];
+    for (size_t i = 0; i < 50; ++i) input_sum[i] += x[i], got[i] += sent[i];
   }
   sender.feedback.drain_residual(got, 1, true);
-  EXPECT_EQ(got, given);
+  EXPECT_EQ(got, input_sum);
 }
 
-// |residual|^2 <= 4 (1 - delta) / delta^2 G^2, for inputs no longer than G.
+// |residual|^2 <= 4 (1 - delta) / delta^2 G^2, for inputs whose norm is at most G.
 TEST(ErrorFeedback, The_residual_stays_within_the_bound_of_the_theorem) {
   for (const auto& [text, n, delta] :
        {std::tuple{"topk(0.1)", 500u, 0.1}, {"topk(0.02)", 500u, 0.02}, {"sign", 64u, 1.0 / 64}}) {
@@ -106,14 +107,14 @@ TEST(ErrorFeedback, The_residual_stays_within_the_bound_of_the_theorem) {
         largest = std::max(largest, test::squares(sender.feedback.residual()));
       }
       EXPECT_LE(largest, 4 * (1 - delta) / (delta * delta)) << text;
-      EXPECT_GT(largest, 1) << "nothing was left to be sent: the bound was not tried";
+      EXPECT_GT(largest, 1) << "the residual stayed too small to test the bound";
     }
   }
 }
 
-// Karimireddy and others, counterexample 1: the gradient of x / 4 is +4 with probability 1/4 and -1
-// else. Its sign is mostly wrong.
-TEST(ErrorFeedback, Signs_of_a_skewed_gradient_climb_and_with_feedback_descend) {
+// Counterexample 1 of Karimireddy et al.: the stochastic gradient of x / 4 is +4 with probability
+// 1/4 and -1 otherwise, so its sign is usually wrong.
+TEST(ErrorFeedback, Sign_SGD_ascends_on_a_skewed_gradient_but_descends_with_feedback) {
   constexpr int kSteps = 20000;
   constexpr double kRate = 0.01;
   double plain = 0, fed_back = 0;
@@ -124,11 +125,11 @@ TEST(ErrorFeedback, Signs_of_a_skewed_gradient_climb_and_with_feedback_descend) 
     plain -= kRate * (gradient > 0 ? 1 : -1);
     fed_back -= kRate * sender.send(std::span(&gradient, 1))[0];
   }
-  EXPECT_GT(plain, 0.4 * kRate * kSteps);      // up by 1/2 a step
-  EXPECT_LT(fed_back, -0.2 * kRate * kSteps);  // down by 1/4 a step
+  EXPECT_GT(plain, 0.4 * kRate * kSteps);      // rises by kRate / 2 per step
+  EXPECT_LT(fed_back, -0.2 * kRate * kSteps);  // falls by kRate / 4 per step
 }
 
-// One scale for many coordinates; for a single number the codec would be exact.
+// Here many coordinates share one scale. For a single number, as above, the codec is exact.
 TEST(ErrorFeedback, Signs_with_feedback_descend_along_every_coordinate) {
   constexpr size_t n = 50;
   constexpr int kSteps = 20000;
@@ -139,10 +140,10 @@ TEST(ErrorFeedback, Signs_with_feedback_descend_along_every_coordinate) {
   for (int step = 0; step < kSteps; ++step) {
     std::vector<float> gradient(n);
     for (float& g : gradient) g = random.chance(0.25) ? 4.0f : -1.0f;
-    const auto alone = decoded(*codec, test::encoded(*codec, gradient), n);
+    const auto without_feedback = decoded(*codec, test::encoded(*codec, gradient), n);
     const auto sent = sender.send(gradient);
     for (size_t i = 0; i < n; ++i) {
-      plain[i] -= alone[i];
+      plain[i] -= without_feedback[i];
       fed_back[i] -= sent[i];
     }
   }
@@ -152,15 +153,15 @@ TEST(ErrorFeedback, Signs_with_feedback_descend_along_every_coordinate) {
   }
 }
 
-TEST(ErrorFeedback, What_a_checkpoint_held_continues_with_the_same_messages) {
+TEST(ErrorFeedback, A_sender_restored_from_a_checkpoint_sends_the_same_messages) {
   for (const char* text : {"topk(0.1)", "lowrank(2)", "sign"}) {
-    Sender whole(text), resumed(text);
-    for (uint64_t step = 0; step < 10; ++step) whole.send(normal_vector(600, step));
-    const auto residual = whole.feedback.residual();
-    resumed.feedback.restore({residual.begin(), residual.end()}, whole.feedback.memory());
+    Sender uninterrupted(text), resumed(text);
+    for (uint64_t step = 0; step < 10; ++step) uninterrupted.send(normal_vector(600, step));
+    const auto residual = uninterrupted.feedback.residual();
+    resumed.feedback.restore({residual.begin(), residual.end()}, uninterrupted.feedback.memory());
     for (uint64_t step = 10; step < 15; ++step) {
       const auto x = normal_vector(600, step);
-      EXPECT_EQ(resumed.send(x), whole.send(x)) << text;
+      EXPECT_EQ(resumed.send(x), uninterrupted.send(x)) << text;
     }
   }
 }

@@ -23,9 +23,9 @@ class CodecKernelsTest : public test::SimdTest {
   const CodecKernels& fast() const { return kernels_for<CodecKernels>(GetParam()); }
 };
 
-// Vectors with all that may make trouble: zeros of both signs, tiny, huge and equal values, and
-// buckets that hold something that is not finite.
-std::vector<std::vector<float>> vectors_of(size_t n) {
+// One ordinary vector and the difficult cases: zeros of both signs, equal, tiny and huge values,
+// and buckets that contain an infinity or a NaN.
+std::vector<std::vector<float>> edge_case_vectors(size_t n) {
   std::vector<std::vector<float>> all;
   all.push_back(test::normal_vector(n, n));
   all.emplace_back(n, 0.0f);
@@ -58,7 +58,8 @@ void expect_same_floats(std::span<const float> got, std::span<const float> want)
   }
 }
 
-// `decode` of both kernels, setting and adding.
+// Checks that `decode` gives the same floats with the fast kernels as with the plain ones, both
+// when it overwrites the output and when it adds to it.
 void expect_same_decoded(size_t n, const CodecKernels& fast, auto&& decode) {
   for (const bool add : {false, true}) {
     std::vector<float> got = test::normal_vector(n, 5), want = got;
@@ -68,11 +69,11 @@ void expect_same_decoded(size_t n, const CodecKernels& fast, auto&& decode) {
   }
 }
 
-TEST_P(CodecKernelsTest, Quantised_bytes_are_those_of_the_plain_twin) {
+TEST_P(CodecKernelsTest, Quantisation_matches_the_plain_reference) {
   for (const size_t n : kLengths) {
     for (const unsigned bits : {2u, 4u, 8u}) {
       for (const size_t bucket : {256u, 768u}) {
-        for (const auto& x : vectors_of(n)) {
+        for (const auto& x : edge_case_vectors(n)) {
           SCOPED_TRACE(testing::Message() << n << " values, " << bits << " bits, " << bucket);
           const uint64_t key = mix(n, bits);
           Coded got(n, bits, bucket), want(n, bits, bucket);
@@ -90,7 +91,7 @@ TEST_P(CodecKernelsTest, Quantised_bytes_are_those_of_the_plain_twin) {
   }
 }
 
-TEST_P(CodecKernelsTest, Any_codes_decode_as_in_the_plain_twin) {
+TEST_P(CodecKernelsTest, Random_codes_decode_as_in_the_plain_reference) {
   Random random(3);
   for (const size_t n : kLengths) {
     for (const unsigned bits : {1u, 2u, 4u, 8u}) {
@@ -108,9 +109,9 @@ TEST_P(CodecKernelsTest, Any_codes_decode_as_in_the_plain_twin) {
   }
 }
 
-TEST_P(CodecKernelsTest, Signs_are_those_of_the_plain_twin) {
+TEST_P(CodecKernelsTest, Sign_coding_matches_the_plain_reference) {
   for (const size_t n : kLengths) {
-    for (const auto& x : vectors_of(n)) {
+    for (const auto& x : edge_case_vectors(n)) {
       SCOPED_TRACE(testing::Message() << n << " values");
       Coded got(n, 1, 256), want(n, 1, 256);
       fast().signs(x.data(), n, 256, got.steps.data(), got.codes.data());
@@ -123,9 +124,9 @@ TEST_P(CodecKernelsTest, Signs_are_those_of_the_plain_twin) {
   }
 }
 
-TEST_P(CodecKernelsTest, Halves_are_those_of_the_plain_twin) {
+TEST_P(CodecKernelsTest, Bf16_conversion_matches_the_plain_reference) {
   for (const size_t n : kLengths) {
-    for (const auto& x : vectors_of(n)) {
+    for (const auto& x : edge_case_vectors(n)) {
       std::vector<unsigned char> got(2 * n + 3, 9), want = got;
       fast().to_bf16(x.data(), n, got.data());
       CodecKernels::plain.to_bf16(x.data(), n, want.data());
@@ -137,12 +138,12 @@ TEST_P(CodecKernelsTest, Halves_are_those_of_the_plain_twin) {
   }
 }
 
-TEST_P(CodecKernelsTest, Changes_of_rows_are_those_of_the_plain_twin) {
-  const uint32_t some[] = {0, 3, 4, 8};
+TEST_P(CodecKernelsTest, Bf16_changes_of_rows_match_the_plain_reference) {
+  const uint32_t some_keys[] = {0, 3, 4, 8};
   for (const size_t width : {1, 2, 3, 16, 70}) {
     for (const size_t stride : {width, width + 5}) {
-      for (const uint32_t* keys : {&some[0], static_cast<const uint32_t*>(nullptr)}) {
-        const auto after = [&](const CodecKernels& k) {
+      for (const uint32_t* keys : {&some_keys[0], static_cast<const uint32_t*>(nullptr)}) {
+        const auto result_of = [&](const CodecKernels& k) {
           auto all = test::normal_vector(18 * stride, 1);
           const BasedRows rows{all.data(), &all[9 * stride], keys, 4, width, stride};
           std::vector<unsigned char> halves(8 * width + 3, 9);
@@ -150,13 +151,13 @@ TEST_P(CodecKernelsTest, Changes_of_rows_are_those_of_the_plain_twin) {
           k.changes_from_bf16(halves.data(), rows);
           return std::pair(all, halves);
         };
-        EXPECT_EQ(after(fast()), after(CodecKernels::plain)) << width << " of " << stride;
+        EXPECT_EQ(result_of(fast()), result_of(CodecKernels::plain)) << width << " of " << stride;
       }
     }
   }
 }
 
-TEST_P(CodecKernelsTest, Sums_and_combinations_are_bit_for_bit_those_of_the_plain_twin) {
+TEST_P(CodecKernelsTest, Dot_axpy_and_combine_match_the_plain_reference_bit_for_bit) {
   for (const size_t n : kLengths) {
     const auto x = test::normal_vector(n, 1), y = test::normal_vector(n, 2);
     EXPECT_EQ(fast().dot(x.data(), y.data(), n), CodecKernels::plain.dot(x.data(), y.data(), n));

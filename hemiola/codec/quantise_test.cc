@@ -12,7 +12,8 @@ using test::decoded;
 using test::encoded;
 using test::normal_vector;
 
-// The same levels, to the nearest: what an unbiased codec must not do.
+// A negative control: it has the same levels as `quantise` but rounds to the nearest one, which is
+// biased.
 class NearestCodec final : public Codec {
  public:
   explicit NearestCodec(double levels) : levels_(levels) {}
@@ -39,15 +40,16 @@ class NearestCodec final : public Codec {
   std::unique_ptr<const Codec> none_ = make_codec("none");
 };
 
-// The exact variance of each value: step^2 p (1 - p), p the part above the level below.
+// The exact variance of each quantised value. It is step^2 p (1 - p), where p is the value's
+// distance from the next lower level, in steps.
 std::vector<double> variances(std::span<const float> x, size_t bucket, double levels) {
   std::vector<double> all;
   for (size_t first = 0; first < x.size(); first += bucket) {
-    const size_t here = std::min(bucket, x.size() - first);
+    const size_t count = std::min(bucket, x.size() - first);
     double largest = 0;
-    for (size_t i = 0; i < here; ++i) largest = std::max<double>(largest, std::abs(x[first + i]));
+    for (size_t i = 0; i < count; ++i) largest = std::max<double>(largest, std::abs(x[first + i]));
     const double step = largest / levels;
-    for (size_t i = 0; i < here; ++i) {
+    for (size_t i = 0; i < count; ++i) {
       const double a = std::abs(x[first + i]) / step, p = a - std::floor(a);
       all.push_back(step * step * p * (1 - p));
     }
@@ -56,8 +58,8 @@ std::vector<double> variances(std::span<const float> x, size_t bucket, double le
 }
 
 struct Draws {
-  double worst_mean = 0;      // farthest mean of a value from the true one, in standard errors
-  double variance_ratio = 0;  // sum of the squared errors to that of the exact variances
+  double worst_mean = 0;      // the largest bias of any value, in standard errors
+  double variance_ratio = 0;  // the mean squared error divided by the sum of the exact variances
 };
 
 Draws draw(const Codec& codec, std::span<const float> x, size_t bucket, double levels, int times) {
@@ -72,7 +74,7 @@ Draws draw(const Codec& codec, std::span<const float> x, size_t bucket, double l
   const auto exact = variances(x, bucket, levels);
   for (size_t i = 0; i < x.size(); ++i) {
     expected += exact[i];
-    // Values within rounding of a level hardly vary: there the mean must be as near as floats are.
+    // A value very close to a level has almost no variance, so allow for float rounding as well.
     const double error = std::sqrt(exact[i] / times) + 1e-7 * std::abs(x[i]);
     draws.worst_mean = std::max(draws.worst_mean, std::abs(sum[i]) / times / error);
   }
@@ -98,7 +100,7 @@ TEST(CodecQuantise, Rounding_to_the_nearest_is_caught_as_biased) {
   }
 }
 
-TEST(CodecQuantise, Values_below_the_least_scale_keep_their_mean) {
+TEST(CodecQuantise, Values_below_the_minimum_scale_are_still_unbiased) {
   auto x = normal_vector(64, 5);
   for (float& v : x) v *= 1e-32f;
   const auto codec = make_codec("quantise(4)");
@@ -123,7 +125,7 @@ TEST(CodecQuantise, The_variance_is_within_the_bound_of_the_theorem) {
       for (const int kind : {0, 1, 2}) {
         auto x = normal_vector(m, m);
         for (size_t i = 0; kind > 0 && i < m; ++i) x[i] = kind == 1 ? 0.5f : x[i] * x[i] * x[i];
-        if (kind == 1) x[0] = 1;  // all others half way between levels, where there is one
+        if (kind == 1) x[0] = 1;  // this puts all other values halfway between two levels
         double exact = 0;
         for (const double v : variances(x, 256, s)) exact += v;
         const double md = static_cast<double>(m);
@@ -136,17 +138,17 @@ TEST(CodecQuantise, The_variance_is_within_the_bound_of_the_theorem) {
   }
 }
 
-TEST(CodecQuantise, Values_on_levels_come_back_as_they_were) {
+TEST(CodecQuantise, Values_that_lie_on_levels_are_decoded_exactly) {
   for (const unsigned bits : {2u, 4u, 8u}) {
-    const int most = (1 << (bits - 1)) - 1;
+    const int top_level = (1 << (bits - 1)) - 1;
     const auto codec = make_codec("quantise(" + std::to_string(bits) + ", 256)");
     for (const size_t n : test::kLengths) {
       Random random(n);
       std::vector<float> x(n);
       for (float& v : x) {
-        v = static_cast<float>(static_cast<int>(random.below(2 * most + 1)) - most);
+        v = static_cast<float>(static_cast<int>(random.below(2 * top_level + 1)) - top_level);
       }
-      for (size_t i = 0; i < n; i += 256) x[i] = static_cast<float>(most);
+      for (size_t i = 0; i < n; i += 256) x[i] = static_cast<float>(top_level);
       EXPECT_EQ(decoded(*codec, encoded(*codec, x, n), n), x) << bits << " bits, " << n;
     }
   }
@@ -155,7 +157,7 @@ TEST(CodecQuantise, Values_on_levels_come_back_as_they_were) {
 TEST(CodecQuantise, A_second_encoding_of_decoded_values_hardly_changes_any) {
   for (const char* text : {"quantise(2)", "quantise(4)", "quantise(8)"}) {
     const auto codec = make_codec(text);
-    size_t changed = 0;  // those that are a rounding of floats away from their level
+    size_t changed = 0;  // only values that float rounding has moved off their level can change
     for (const size_t n : test::kLengths) {
       const auto y = decoded(*codec, encoded(*codec, normal_vector(n, n)), n);
       const auto again = decoded(*codec, encoded(*codec, y, 99), n);
@@ -165,7 +167,7 @@ TEST(CodecQuantise, A_second_encoding_of_decoded_values_hardly_changes_any) {
   }
 }
 
-TEST(CodecQuantise, Errors_of_neighbours_are_not_related) {
+TEST(CodecQuantise, Errors_of_nearby_values_are_uncorrelated) {
   const auto codec = make_codec("quantise(4)");
   std::vector<float> x(512, 0.55f);
   x[0] = 1;
@@ -208,17 +210,17 @@ TEST(CodecSign, Values_become_their_sign_times_the_mean_magnitude) {
     const auto x = normal_vector(n, n);
     const auto y = decoded(*codec, encoded(*codec, x), n);
     for (size_t first = 0; first < n; first += 1024) {
-      const size_t here = std::min<size_t>(1024, n - first);
+      const size_t count = std::min<size_t>(1024, n - first);
       double mean = 0, inner = 0;
-      for (size_t i = first; i < first + here; ++i) mean += std::abs(x[i]) / here;
-      for (size_t i = first; i < first + here; ++i) {
+      for (size_t i = first; i < first + count; ++i) mean += std::abs(x[i]) / count;
+      for (size_t i = first; i < first + count; ++i) {
         EXPECT_NEAR(y[i], std::copysign(mean, x[i]), 1e-5 * mean);
         inner += std::abs(x[i]);
       }
       // |x - C(x)|^2 = (1 - |x|_1^2 / (m |x|^2)) |x|^2.
-      const std::span<const float> part(x.data() + first, here), sent(y.data() + first, here);
+      const std::span<const float> part(x.data() + first, count), sent(y.data() + first, count);
       EXPECT_NEAR(test::squared_distance(part, sent),
-                  test::squares(part) - inner * inner / static_cast<double>(here),
+                  test::squares(part) - inner * inner / static_cast<double>(count),
                   1e-4 * test::squares(part));
     }
   }

@@ -8,7 +8,7 @@
 namespace hemiola {
 namespace {
 
-TEST(EngineSettings, A_program_gets_exact_tables_that_stay_in_place_by_default) {
+TEST(EngineSettings, A_program_gets_exact_updates_and_static_placement_by_default) {
   EXPECT_EQ(parsed({}).scheme(), "shared");
   EXPECT_EQ(parsed({}).text("sync.updates"), "exact");
   const EngineSettings four = parsed({"cluster.nodes=4"});
@@ -27,13 +27,13 @@ TEST(EngineSettings, A_program_may_rotate_and_merge_on_any_number_of_nodes) {
   }
 }
 
-TEST(EngineSettings, The_later_entry_wins_and_what_was_named_gives_the_same_settings) {
+TEST(EngineSettings, The_later_entry_wins_and_the_named_settings_rebuild_the_same_values) {
   const EngineSettings first = parsed({"job.seed=3", "checkpoint.every=2 epochs", "job.seed=4"});
   EXPECT_EQ(first.seed(), 4u);
   EXPECT_EQ(EngineSettings::parse(first.named()).values(), first.values());
 }
 
-TEST(EngineSettings, A_copy_shares_nothing) {
+TEST(EngineSettings, Changing_a_copy_does_not_change_the_original) {
   const EngineSettings original = parsed({"job.seed=3"});
   EngineSettings copy = original;
   copy.config().seed = 4;

@@ -13,14 +13,14 @@ TEST(Sync, Strict_is_a_kind_of_bsp) {
   EXPECT_NE(parse_error({"sync.scheme=async", "sync.strict=true"}), "");
 }
 
-TEST(Sync, A_scheme_that_does_not_exist_is_refused_with_those_that_do) {
+TEST(Sync, An_unknown_scheme_is_rejected_with_the_valid_choices) {
   const std::string error = parse_error({"sync.scheme=allredoce"});
   EXPECT_NE(error.find("allreduce"), std::string::npos) << error;
   EXPECT_NE(error.find("essp"), std::string::npos) << error;
   EXPECT_NE(parse_error({"sync.tables.factors=sspp(1)"}), "");
 }
 
-TEST(Sync, Averages_of_models_are_told_apart_from_schemes_of_tables) {
+TEST(Sync, Averaging_schemes_are_recognised_and_reject_the_settings_of_tables) {
   const EngineSettings job = parsed({"sync.scheme=groups(4,3)", "sync.topology=random(3)"});
   EXPECT_TRUE(job.averages());
   EXPECT_EQ(job.text("sync.scheme"), "groups(4, 3)");
@@ -36,7 +36,7 @@ TEST(Sync, Averages_of_models_are_told_apart_from_schemes_of_tables) {
   }
 }
 
-TEST(Sync, Runs_equal_bit_by_bit_are_there_for_exact_means_too) {
+TEST(Sync, Strict_is_also_accepted_for_schemes_that_compute_exact_means) {
   for (const char* scheme : {"allreduce", "local(4)", "outer(8)"}) {
     const EngineSettings job = parsed({std::string("sync.scheme=") + scheme, "sync.strict=true"});
     EXPECT_EQ(job.scheme(), scheme);
@@ -47,7 +47,7 @@ TEST(Sync, Runs_equal_bit_by_bit_are_there_for_exact_means_too) {
             std::string::npos);
 }
 
-TEST(Sync, A_codec_is_for_schemes_that_have_it) {
+TEST(Sync, A_codec_is_accepted_only_by_schemes_that_support_it) {
   EXPECT_EQ(parsed({"sync.scheme=local(8)", "sync.compress=quantise(4)"}).text("sync.compress"),
             "quantise(4)");
   EXPECT_NE(parse_error({"sync.scheme=allreduce", "sync.compress=zip"}).find("bf16"),
@@ -65,7 +65,7 @@ TEST(Sync, A_codec_is_for_schemes_that_have_it) {
             std::string::npos);
 }
 
-TEST(Sync, Tables_send_rows_in_codecs_that_work_on_one_row) {
+TEST(Sync, Tables_accept_only_codecs_that_work_on_a_single_row) {
   EXPECT_EQ(parsed({"cluster.nodes=2", "sync.compress=quantise(8)"}).text("sync.compress"),
             "quantise(8)");
   EXPECT_EQ(parsed({"sync.scheme=ssp(2)", "sync.placement=intent", "sync.compress=bf16"})
@@ -89,7 +89,7 @@ TEST(Sync, The_placement_decides_how_negatives_are_drawn) {
             std::string::npos);
 }
 
-TEST(Sync, A_placement_that_does_not_exist_is_refused_with_those_that_do) {
+TEST(Sync, An_unknown_placement_is_rejected_with_the_valid_choices) {
   for (const char* key : {"sync.placement=relocated", "sync.placements.factors=relocated"}) {
     const std::string error = parse_error({key});
     EXPECT_NE(error.find("`relocated`"), std::string::npos) << error;
@@ -97,7 +97,7 @@ TEST(Sync, A_placement_that_does_not_exist_is_refused_with_those_that_do) {
   }
 }
 
-TEST(Sync, Strict_runs_need_rows_that_stay) {
+TEST(Sync, Strict_runs_need_static_placement) {
   const std::string error = parse_error({"sync.scheme=bsp strict", "sync.placement=intent"});
   EXPECT_EQ(error,
             "`bsp strict` needs placement \"static\", but it is \"intent\": if rows move or are "

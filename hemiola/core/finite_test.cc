@@ -10,7 +10,7 @@
 namespace hemiola {
 namespace {
 
-TEST(Finite, One_bad_value_is_found_at_any_place_of_any_length) {
+TEST(Finite, A_single_non_finite_value_is_found_at_any_position_for_any_length) {
   using Limits = std::numeric_limits<float>;
   const auto as_bf16 = [](const std::vector<float>& floats) {
     std::vector<uint16_t> halves;

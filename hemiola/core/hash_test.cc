@@ -10,8 +10,8 @@ namespace {
 // Caches and checkpoints store these hashes, so the function must not change unnoticed.
 TEST(HashBytes, Is_XXH3) { EXPECT_EQ(hash_bytes(std::string_view()), 0x2d06800538d394c2U); }
 
-// Frames and pages keep only the lower half.
-TEST(HashBytes, The_lower_half_shows_every_flipped_bit_and_the_length) {
+// The checksums of frames and pages keep only the lower 32 bits of the hash.
+TEST(HashBytes, The_lower_32_bits_change_with_any_flipped_bit_and_with_the_length) {
   const auto lower = [](const std::string& text) {
     return static_cast<uint32_t>(hash_bytes(text));
   };

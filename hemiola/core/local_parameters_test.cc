@@ -13,7 +13,7 @@ TableSpec spec_of(Initialiser::Kind kind, float a, float b) {
   return spec;
 }
 
-TEST(LocalParameters, Rows_begin_as_the_spec_says_and_state_columns_with_the_state) {
+TEST(LocalParameters, Values_and_optimiser_state_are_initialised_as_the_spec_says) {
   const TableSpec specs[] = {spec_of(Initialiser::Kind::constant, 4, 0),
                              spec_of(Initialiser::Kind::uniform, -1, 3),
                              spec_of(Initialiser::Kind::normal, 1, 2)};
@@ -32,7 +32,7 @@ TEST(LocalParameters, Rows_begin_as_the_spec_says_and_state_columns_with_the_sta
   }
 }
 
-TEST(LocalParameters, Both_ways_lead_to_the_same_rows) {
+TEST(LocalParameters, Direct_access_and_access_by_pointer_give_the_same_rows) {
   const TableSpec specs[] = {spec_of(Initialiser::Kind::constant, 4, 0)};
   LocalTables tables(specs, true);
   LocalParameters direct(tables), by_pointer(tables, true);

@@ -10,14 +10,14 @@ Membership two_nodes() {
           {{NodeId{3}, "tcp:a:1", 2, WorkerId{0}, 11}, {NodeId{1}, "tcp:b:1", 3, WorkerId{2}, 12}}};
 }
 
-TEST(Membership, A_member_stands_where_it_is_in_the_order_of_members) {
+TEST(Membership, The_rank_of_a_member_is_its_position_in_the_list) {
   EXPECT_EQ(two_nodes().rank_of(NodeId{3}), 0u);
   EXPECT_EQ(two_nodes().rank_of(NodeId{1}), 1u);
   EXPECT_FALSE(two_nodes().has(NodeId{0}));
   EXPECT_EQ(two_nodes().workers(), 5u);
 }
 
-TEST(Membership, Another_process_that_is_the_same_node_later_is_told_from_it) {
+TEST(Membership, Processes_with_the_same_node_id_are_distinguished_by_their_instance) {
   Membership membership;
   membership.members.push_back({NodeId{2}, "tcp:a:1", 1, WorkerId{0}, 7});
   membership.leaving.push_back({NodeId{5}, "tcp:a:2", 1, {}, 8});
@@ -30,10 +30,10 @@ TEST(Membership, Another_process_that_is_the_same_node_later_is_told_from_it) {
   EXPECT_FALSE(membership.meets(another) || membership.meets(Membership{}));
 }
 
-TEST(Membership, It_comes_back_as_it_was) {
-  Membership told = two_nodes();
-  told.run = "runs/x/7";
-  const auto membership = decode_membership(encode_membership(told));
+TEST(Membership, A_membership_survives_encoding_and_decoding) {
+  Membership original = two_nodes();
+  original.run = "runs/x/7";
+  const auto membership = decode_membership(encode_membership(original));
   ASSERT_TRUE(membership);
   EXPECT_EQ(membership->run, "runs/x/7");
   EXPECT_EQ(membership->generation, Generation{7});
@@ -41,7 +41,7 @@ TEST(Membership, It_comes_back_as_it_was) {
   EXPECT_EQ(membership->members[1].instance, 12u);
 }
 
-TEST(Membership, What_has_a_node_twice_or_wrong_worker_numbers_does_not_decode) {
+TEST(Membership, Decoding_rejects_duplicate_nodes_invalid_worker_numbers_and_truncation) {
   Membership twice = two_nodes();
   twice.members[1].node = NodeId{3};
   EXPECT_FALSE(decode_membership(encode_membership(twice)));

@@ -11,7 +11,7 @@ namespace {
 
 constexpr NodeId kSelf{1}, kOther{2};
 
-// Logs its events, and does what the test says.
+// A state machine that logs its events and passes them to the test's `script`.
 class Scripted : public StateMachine {
  public:
   Scripted(std::string name, std::vector<std::string>& log) : name_(std::move(name)), log_(log) {}
@@ -44,7 +44,7 @@ class NodeCoreTest : public testing::Test {
 
   void on(Event event) { core_.on(std::move(event), Instant{9}, out_); }
 
-  void set_epoch_and_keep_log(uint32_t generation) {
+  void set_generation_and_keep_log(uint32_t generation) {
     cluster_->script = [=](Event& event, Outbox& out) {
       if (std::holds_alternative<TimerFired>(event))
         out.notify(MembershipChanged{{Generation{generation}, {}}});
@@ -53,8 +53,8 @@ class NodeCoreTest : public testing::Test {
     cluster_->script = nullptr;
   }
 
-  void set_epoch(uint32_t generation) {
-    set_epoch_and_keep_log(generation);
+  void set_generation(uint32_t generation) {
+    set_generation_and_keep_log(generation);
     log_.clear();
     out_.clear();
   }
@@ -72,25 +72,25 @@ Envelope envelope(Kind kind, uint32_t generation) {
   return {kOther, kSelf, Generation{generation}, kind, {}};
 }
 
-TEST_F(NodeCoreTest, A_message_goes_to_the_machine_of_its_kind) {
+TEST_F(NodeCoreTest, A_message_goes_to_the_state_machine_of_its_kind) {
   on(MessageArrived{envelope(Kind::heartbeat, 0)});
   on(MessageArrived{envelope(kToyRequest, 0)});
   EXPECT_EQ(log_, (Log{"cluster message at 9", "table message at 9"}));
 }
 
-TEST_F(NodeCoreTest, A_timer_and_a_call_go_to_the_machine_they_name) {
+TEST_F(NodeCoreTest, A_timer_and_a_call_go_to_the_state_machine_that_they_name) {
   Call call(StateMachineId::table);
   on(TimerFired{StateMachineId::cluster, 1});
   on(CallPosted{&call});
   EXPECT_EQ(log_, (Log{"cluster timer at 9", "table call at 9"}));
 }
 
-TEST_F(NodeCoreTest, News_about_a_peer_go_to_all) {
+TEST_F(NodeCoreTest, An_event_about_a_peer_goes_to_all_state_machines) {
   on(PeerLost{kOther, "reset"});
   EXPECT_EQ(log_, (Log{"cluster lost at 9", "table lost at 9"}));
 }
 
-TEST_F(NodeCoreTest, What_a_node_sends_to_itself_arrives_before_the_event_is_over) {
+TEST_F(NodeCoreTest, A_message_to_the_node_itself_is_delivered_within_the_same_event) {
   cluster_->script = [](Event& event, Outbox& out) {
     if (!std::holds_alternative<TimerFired>(event)) return;
     out.send(kOther, Kind::heartbeat, {});
@@ -102,7 +102,7 @@ TEST_F(NodeCoreTest, What_a_node_sends_to_itself_arrives_before_the_event_is_ove
   EXPECT_EQ(out_.sends[0].to, kOther);
 }
 
-TEST_F(NodeCoreTest, A_notice_reaches_all_machines_and_stays_for_the_driver) {
+TEST_F(NodeCoreTest, A_notice_reaches_all_state_machines_and_stays_for_the_driver) {
   cluster_->script = [](Event& event, Outbox& out) {
     if (std::holds_alternative<TimerFired>(event)) out.notify(JobStarted{});
   };
@@ -111,22 +111,22 @@ TEST_F(NodeCoreTest, A_notice_reaches_all_machines_and_stays_for_the_driver) {
   EXPECT_EQ(out_.notices.size(), 1u);
 }
 
-TEST_F(NodeCoreTest, Machines_answer_each_other_until_nobody_has_anything_to_say) {
+TEST_F(NodeCoreTest, Messages_between_local_state_machines_are_delivered_until_none_are_left) {
   int rounds = 3;
-  auto again = [&](Event& event, Outbox& out) {
+  auto reply = [&](Event& event, Outbox& out) {
     if (std::holds_alternative<TimerFired>(event) || rounds-- > 0) {
       out.send(kSelf, rounds % 2 ? kToyRequest : Kind::heartbeat, {});
     }
   };
-  cluster_->script = again;
-  table_->script = again;
+  cluster_->script = reply;
+  table_->script = reply;
   on(TimerFired{StateMachineId::table, 0});
   EXPECT_EQ(log_.size(), 5u);
   EXPECT_TRUE(out_.sends.empty());
 }
 
-TEST_F(NodeCoreTest, A_message_of_another_epoch_changes_nothing_and_is_said) {
-  set_epoch(4);
+TEST_F(NodeCoreTest, Messages_of_other_generations_are_not_delivered_and_an_old_one_is_logged) {
+  set_generation(4);
   on(MessageArrived{envelope(kToyRequest, 3)});
   on(MessageArrived{envelope(kToyRequest, 5)});
   EXPECT_TRUE(log_.empty());
@@ -135,15 +135,15 @@ TEST_F(NodeCoreTest, A_message_of_another_epoch_changes_nothing_and_is_said) {
   EXPECT_EQ(log_, (Log{"table message at 9"}));
 }
 
-TEST_F(NodeCoreTest, A_message_of_an_epoch_to_come_waits_for_it) {
-  set_epoch(4);
+TEST_F(NodeCoreTest, A_message_of_a_future_generation_is_held_until_that_generation_begins) {
+  set_generation(4);
   on(MessageArrived{envelope(kToyRequest, 5)});
   EXPECT_TRUE(log_.empty());
-  set_epoch_and_keep_log(5);
+  set_generation_and_keep_log(5);
   EXPECT_EQ(log_.back(), "table message at 9");
 }
 
-TEST_F(NodeCoreTest, While_workers_part_shared_state_gets_no_events_and_then_new_machines) {
+TEST_F(NodeCoreTest, Shared_state_gets_no_events_while_workers_stop_and_is_then_replaced) {
   bool renewed = false;
   core_.on_renew([&](const Membership& membership) {
     renewed = true;
@@ -168,7 +168,7 @@ TEST_F(NodeCoreTest, While_workers_part_shared_state_gets_no_events_and_then_new
   EXPECT_EQ(log_.back(), "next table notice at 9");
 }
 
-TEST_F(NodeCoreTest, Shared_state_hears_of_no_node_outside_of_the_membership) {
+TEST_F(NodeCoreTest, Shared_state_gets_no_events_about_nodes_outside_the_membership) {
   cluster_->script = [](Event& event, Outbox& out) {
     if (std::holds_alternative<TimerFired>(event)) {
       out.notify(MembershipChanged{
@@ -192,27 +192,27 @@ TEST_F(NodeCoreTest, Shared_state_knows_nodes_by_their_rank) {
   out_.clear();
   NodeId from{99}, to{99};
   table_->script = [&](Event& event, Outbox& out) {
-    const auto* came = std::get_if<MessageArrived>(&event);
-    if (!came || came->envelope.kind != kToyRequest) return;
-    from = came->envelope.from;
-    to = came->envelope.to;
+    const auto* arrived = std::get_if<MessageArrived>(&event);
+    if (!arrived || arrived->envelope.kind != kToyRequest) return;
+    from = arrived->envelope.from;
+    to = arrived->envelope.to;
     out.send(NodeId{0}, kToyAnswer, {});
     out.send(NodeId{1}, kToyAnswer, {});
   };
   on(MessageArrived{envelope(kToyRequest, 5)});
   EXPECT_EQ(from, NodeId{0});
   EXPECT_EQ(to, NodeId{1});
-  ASSERT_EQ(out_.sends.size(), 1u);  // the node has received the other itself
+  ASSERT_EQ(out_.sends.size(), 1u);  // the second message went to this node itself
   EXPECT_EQ(out_.sends[0].to, kOther);
 }
 
-TEST_F(NodeCoreTest, The_clusters_own_messages_pass_in_every_epoch) {
-  set_epoch(4);
+TEST_F(NodeCoreTest, Cluster_messages_are_delivered_whatever_their_generation) {
+  set_generation(4);
   on(MessageArrived{envelope(Kind::join, 0)});
   EXPECT_EQ(log_, (Log{"cluster message at 9"}));
 }
 
-TEST_F(NodeCoreTest, A_new_membership_counts_for_what_is_sent_in_the_same_event) {
+TEST_F(NodeCoreTest, A_new_membership_applies_to_messages_sent_in_the_same_event) {
   cluster_->script = [](Event& event, Outbox& out) {
     if (!std::holds_alternative<TimerFired>(event)) return;
     out.send(kSelf, kToyRequest, {});
@@ -223,12 +223,13 @@ TEST_F(NodeCoreTest, A_new_membership_counts_for_what_is_sent_in_the_same_event)
   EXPECT_EQ(log_.back(), "table message at 9");
 }
 
-TEST_F(NodeCoreTest, While_it_reads_its_data_shared_state_misses_nothing_of_the_newest_membership) {
+TEST_F(NodeCoreTest,
+       Once_the_data_are_loaded_shared_state_gets_the_events_of_the_newest_generation) {
   core_.replace(StateMachineId::table, nullptr);
   core_.await_prepared();
-  std::vector<uint32_t> made;
+  std::vector<uint32_t> renewed_generations;
   core_.on_renew([&](const Membership& membership) {
-    made.push_back(membership.generation.value);
+    renewed_generations.push_back(membership.generation.value);
     core_.replace(StateMachineId::table, std::make_unique<Scripted>("table", log_));
   });
   cluster_->script = [](Event& event, Outbox& out) {
@@ -243,25 +244,25 @@ TEST_F(NodeCoreTest, While_it_reads_its_data_shared_state_misses_nothing_of_the_
   on(TimerFired{StateMachineId::cluster, 5});
   on(MessageArrived{envelope(kToyRequest, 5)});
   on(PeerLost{kOther, "reset"});
-  EXPECT_TRUE(made.empty());
+  EXPECT_TRUE(renewed_generations.empty());
   log_.clear();
   on(Prepared{"a broken line"});
   EXPECT_EQ(log_, (Log{"cluster prepared at 9"}));
   log_.clear();
   on(Prepared{});
-  EXPECT_EQ(made, std::vector<uint32_t>{5});
+  EXPECT_EQ(renewed_generations, std::vector<uint32_t>{5});
   EXPECT_EQ(log_, (Log{"table notice at 9", "table message at 9", "table lost at 9",
                        "cluster prepared at 9"}));
 }
 
-TEST_F(NodeCoreTest, A_message_for_a_machine_that_is_not_here_is_dropped_and_said) {
+TEST_F(NodeCoreTest, A_message_for_a_missing_state_machine_is_dropped_and_logged) {
   on(MessageArrived{envelope(static_cast<Kind>(0x0301), 0)});
   on(MessageArrived{envelope(static_cast<Kind>(0xff01), 0)});
   EXPECT_TRUE(log_.empty());
   EXPECT_EQ(out_.lines.size(), 2u);
 }
 
-TEST_F(NodeCoreTest, A_slot_cannot_be_taken_twice) {
+TEST_F(NodeCoreTest, Adding_two_state_machines_with_the_same_id_aborts) {
   EXPECT_DEATH(core_.add(StateMachineId::table, std::make_unique<Scripted>("second", log_)),
                "broken invariant");
 }

@@ -29,7 +29,7 @@ TEST(Mix, The_order_of_its_arguments_matters) {
   EXPECT_NE(mix(0, 0), mix(0));
 }
 
-TEST(Random, One_seed_gives_one_stream_and_two_seeds_give_two) {
+TEST(Random, Equal_seeds_give_equal_streams_and_different_seeds_give_different_ones) {
   Random a(5), b(5), c(6);
   int same = 0;
   for (int i = 0; i < 1000; ++i) {
@@ -47,7 +47,7 @@ TEST(Random, The_stream_of_a_seed_never_changes) {
   EXPECT_EQ(second, mix(mix(42) + 2 * 0x9e3779b97f4a7c15ULL));
 }
 
-TEST(Random, Below_stays_below_and_takes_every_value_equally_often) {
+TEST(Random, Below_stays_in_range_and_is_uniform) {
   constexpr int kDraws = 120'000;
   Random random(1);
   std::vector<int> seen(12);

@@ -5,7 +5,7 @@
 namespace hemiola {
 namespace {
 
-TEST(StalenessHistogram, Nothing_read_has_mean_and_maximum_zero) {
+TEST(StalenessHistogram, An_empty_histogram_has_mean_and_maximum_zero) {
   const StalenessHistogram none;
   EXPECT_EQ(none.count(), 0u);
   EXPECT_EQ(none.mean(), 0);
@@ -34,20 +34,20 @@ TEST(StalenessHistogram, Mean_and_maximum_are_exact_beyond_the_last_bucket) {
   EXPECT_EQ(histogram.max(), 100u);
 }
 
-TEST(StalenessHistogram, A_row_ahead_of_its_reader_is_fresh) {
+TEST(StalenessHistogram, A_row_ahead_of_its_reader_counts_as_staleness_zero) {
   StalenessHistogram histogram;
   histogram.add(-3, 4);
   EXPECT_EQ(histogram.count(0), 4u);
   EXPECT_EQ(histogram.mean(), 0);
 }
 
-TEST(StalenessHistogram, No_reads_of_an_age_leave_no_trace) {
+TEST(StalenessHistogram, Adding_zero_reads_changes_nothing) {
   StalenessHistogram histogram;
   histogram.add(9, 0);
   EXPECT_EQ(histogram, StalenessHistogram{});
 }
 
-TEST(TableStats, Waits_are_kept_by_the_node_that_caused_them) {
+TEST(TableStats, Waiting_time_is_summed_per_node_that_caused_it) {
   TableStats stats;
   stats.blame(NodeId{2}, milliseconds(5));
   stats.blame(NodeId{0}, milliseconds(1));
@@ -87,7 +87,7 @@ void expect_same(const TableStats& a, const TableStats& b) {
   EXPECT_EQ(a.waited_for, b.waited_for);
 }
 
-TEST(WorkerStats, Workers_with_fewer_tables_or_nodes_add_to_those_with_more) {
+TEST(WorkerStats, Stats_with_different_numbers_of_tables_or_nodes_can_be_added) {
   WorkerStats sum;
   sum += some_stats(1);
   sum += some_stats(2);

@@ -8,7 +8,7 @@
 namespace hemiola {
 namespace {
 
-// The two ends of a pair of nodes.
+// The Streams objects of two nodes that are connected to each other.
 class StreamsTest : public testing::Test {
  protected:
   static constexpr NodeId kHere{0}, kThere{1};
@@ -35,17 +35,17 @@ class StreamsTest : public testing::Test {
   Streams here_{2}, there_{2};
 };
 
-TEST_F(StreamsTest, Every_message_is_taken_in_exactly_once_and_in_order) {
+TEST_F(StreamsTest, Every_message_is_accepted_exactly_once_and_in_order) {
   const Bytes one = send(here_, kThere), two = send(here_, kThere), three = send(here_, kThere);
   EXPECT_TRUE(accept(there_, kHere, one));
-  EXPECT_FALSE(accept(there_, kHere, one)) << "a repeat";
-  EXPECT_FALSE(accept(there_, kHere, three)) << "from behind a gap";
+  EXPECT_FALSE(accept(there_, kHere, one)) << "a duplicate";
+  EXPECT_FALSE(accept(there_, kHere, three)) << "a message after a gap";
   EXPECT_TRUE(accept(there_, kHere, two));
   EXPECT_TRUE(accept(there_, kHere, three));
   EXPECT_FALSE(accept(there_, kHere, two));
 }
 
-TEST_F(StreamsTest, A_message_is_kept_until_the_other_side_says_that_it_has_it) {
+TEST_F(StreamsTest, A_message_is_kept_until_the_peer_acknowledges_it) {
   accept(there_, kHere, send(here_, kThere, 100));
   const Bytes second = send(here_, kThere, 50);
   EXPECT_EQ(here_.unacked_bytes(kThere), 150 + 2 * sizeof(StreamHead));
@@ -59,7 +59,7 @@ TEST_F(StreamsTest, A_message_is_kept_until_the_other_side_says_that_it_has_it) 
   EXPECT_EQ(here_.unacked(kThere).front().body.size(), second.size());
 }
 
-TEST_F(StreamsTest, After_a_lost_link_what_was_not_acknowledged_comes_again_in_its_order) {
+TEST_F(StreamsTest, After_a_lost_link_unacknowledged_messages_are_resent_in_order) {
   accept(there_, kHere, send(here_, kThere));
   accept(here_, kThere, send(there_, kHere));  // acknowledges the first
   const Bytes second = send(here_, kThere), third = send(here_, kThere);
@@ -67,16 +67,16 @@ TEST_F(StreamsTest, After_a_lost_link_what_was_not_acknowledged_comes_again_in_i
   Outbox out;
   here_.resend_unacked(kThere, out);
   ASSERT_EQ(out.sends.size(), 3u);
-  EXPECT_FALSE(accept(there_, kHere, out.sends[0].body)) << "it has come before";
+  EXPECT_FALSE(accept(there_, kHere, out.sends[0].body)) << "a duplicate";
   EXPECT_TRUE(accept(there_, kHere, out.sends[1].body));
-  EXPECT_EQ(out.sends[2].kind, Kind::acked) << "and what has come from there is said";
+  EXPECT_EQ(out.sends[2].kind, Kind::acked) << "an acknowledgement follows the resent messages";
   EXPECT_FALSE(accept(there_, kHere, out.sends[2].body, Kind::acked));
   EXPECT_EQ(there_.unacked(kHere).size(), 0u);
 }
 
 // The lost message may carry rows that lack our update. The update must therefore count as
 // unacknowledged until that message arrives, although a later acknowledgement includes it.
-TEST_F(StreamsTest, An_acknowledgement_from_behind_a_lost_message_is_not_believed) {
+TEST_F(StreamsTest, An_acknowledgement_that_follows_a_lost_message_is_ignored) {
   accept(there_, kHere, send(here_, kThere));
   const Bytes lost = send(there_, kHere);
   accept(there_, kHere, send(here_, kThere));
@@ -90,7 +90,7 @@ TEST_F(StreamsTest, An_acknowledgement_from_behind_a_lost_message_is_not_believe
   EXPECT_EQ(here_.unacked(kThere).size(), 0u);
 }
 
-TEST_F(StreamsTest, A_repeat_says_what_was_so_when_it_was_written) {
+TEST_F(StreamsTest, A_message_acknowledges_only_what_had_arrived_when_it_was_written) {
   const Bytes early = send(there_, kHere);
   accept(there_, kHere, send(here_, kThere));
   const Bytes late = send(there_, kHere);
@@ -100,21 +100,21 @@ TEST_F(StreamsTest, A_repeat_says_what_was_so_when_it_was_written) {
   EXPECT_EQ(here_.unacked(kThere).size(), 0u);
 }
 
-TEST_F(StreamsTest, Little_is_acknowledged_only_when_there_is_reason_to) {
-  EXPECT_TRUE(acknowledge(there_, kHere).empty()) << "nothing has come";
+TEST_F(StreamsTest, A_bare_acknowledgement_waits_until_enough_messages_or_bytes_have_arrived) {
+  EXPECT_TRUE(acknowledge(there_, kHere).empty()) << "nothing has arrived";
   for (int i = 0; i < 15; ++i) accept(there_, kHere, send(here_, kThere));
   EXPECT_TRUE(acknowledge(there_, kHere, false).empty());
   accept(there_, kHere, send(here_, kThere));
   EXPECT_EQ(acknowledge(there_, kHere, false).size(), 1u) << "many messages";
-  EXPECT_TRUE(acknowledge(there_, kHere).empty()) << "all was said";
+  EXPECT_TRUE(acknowledge(there_, kHere).empty()) << "everything is acknowledged already";
   accept(there_, kHere, send(here_, kThere, size_t{256} << 10));
   EXPECT_EQ(acknowledge(there_, kHere, false).size(), 1u) << "many bytes";
   accept(there_, kHere, send(here_, kThere, size_t{256} << 10));
   send(there_, kHere);
-  EXPECT_TRUE(acknowledge(there_, kHere, false).empty()) << "any message says it as well";
+  EXPECT_TRUE(acknowledge(there_, kHere, false).empty()) << "an ordinary message acknowledges too";
 }
 
-TEST_F(StreamsTest, Numbers_go_round_after_four_billion_messages) {
+TEST_F(StreamsTest, Message_numbers_wrap_around_after_32_bits) {
   here_ = Streams(2, UINT32_MAX - 2);
   there_ = Streams(2, UINT32_MAX - 2);
   std::vector<Bytes> sent;
@@ -133,138 +133,142 @@ TEST_F(StreamsTest, Numbers_go_round_after_four_billion_messages) {
   EXPECT_EQ(out.sends.size(), 2u);
 }
 
-TEST_F(StreamsTest, What_cannot_be_is_not_taken_in) {
+TEST_F(StreamsTest, Truncated_messages_and_acknowledgements_of_unsent_messages_are_rejected) {
   send(here_, kThere);
   EXPECT_FALSE(accept(there_, kHere, Bytes::copy_of("short")));
   EXPECT_FALSE(accept(here_, kThere, Bytes::copy_of("short"), Kind::acked));
   Writer writer;
   writer.put(StreamHead{1, 7});  // acknowledges seven messages, but only one was sent
-  const Bytes liar = std::move(writer).take();
-  EXPECT_FALSE(accept(here_, kThere, liar));
-  EXPECT_FALSE(accept(here_, kThere, liar, Kind::acked));
+  const Bytes invalid_ack = std::move(writer).take();
+  EXPECT_FALSE(accept(here_, kThere, invalid_ack));
+  EXPECT_FALSE(accept(here_, kThere, invalid_ack, Kind::acked));
   EXPECT_EQ(here_.unacked(kThere).size(), 1u);
 }
 
-// Three nodes count aloud to each other over links that break and lose what is in flight. Each end
-// hears of the new link at a time of its own, and may send over it before.
-class Counting {
+// Three nodes send each other the numbers 1, 2, 3, ... over links that break and lose messages in
+// flight. The two ends learn of a restored link at different times, and may use it before they do.
+class CountingSimulation {
  public:
-  enum class Defect { none, nothing_sent_again, all_admitted };
+  enum class Defect { none, never_resends, admits_everything };
 
-  Counting(uint64_t seed, Defect defect)
+  CountingSimulation(uint64_t seed, Defect defect)
       : random_(seed),
-        in_body_(seed % 2 == 0),
+        head_in_body_(seed % 2 == 0),
         defect_(defect),
         streams_(kNodes, Streams(kNodes, seed % 3 == 0 ? UINT32_MAX - 20 : 0)) {}
 
-  // True: each node has heard each number once and in order, and the senders keep little.
+  // Returns true if each node has received each number once and in order, and the senders are left
+  // with few unacknowledged messages.
   bool run() {
     for (int i = 0; i < 3000; ++i) {
       const auto a = static_cast<uint32_t>(random_.below(kNodes));
       const auto b = static_cast<uint32_t>(a + 1 + random_.below(kNodes - 1)) % kNodes;
-      if (a != 0 && random_.chance(0.4)) say(a, b);  // node 0 only listens
+      if (a != 0 && random_.chance(0.4)) send_next_number(a, b);  // node 0 only receives
       while (random_.chance(0.5)) deliver(a, b);
       if (random_.chance(0.02)) cut(a, b);
-      if (random_.chance(0.2)) mend(a, b);
+      if (random_.chance(0.2)) reconnect(a, b);
     }
-    each_way([&](uint32_t a, uint32_t b) { mend(a, b); });
+    for_each_direction([&](uint32_t a, uint32_t b) { reconnect(a, b); });
     for (int hop = 0; hop < 2; ++hop) {  // messages, then their acknowledgements
-      each_way([&](uint32_t a, uint32_t b) {
-        while (!ways_[a][b].flying.empty()) deliver(a, b);
+      for_each_direction([&](uint32_t a, uint32_t b) {
+        while (!directions_[a][b].in_flight.empty()) deliver(a, b);
       });
     }
-    each_way([&](uint32_t a, uint32_t b) {
-      right_ &= ways_[a][b].heard == ways_[a][b].said;
-      right_ &= streams_[a].unacked(NodeId{b}).size() < 16;
+    for_each_direction([&](uint32_t a, uint32_t b) {
+      correct_ &= directions_[a][b].received == directions_[a][b].sent;
+      correct_ &= streams_[a].unacked(NodeId{b}).size() < 16;
     });
-    return right_;
+    return correct_;
   }
 
  private:
   static constexpr uint32_t kNodes = 3;
 
-  struct Way {
-    std::deque<Envelope> flying;
-    uint32_t said = 0, heard = 0;
+  struct Direction {
+    std::deque<Envelope> in_flight;
+    uint32_t sent = 0, received = 0;
     bool down = false;
-    bool untold = false;  // the sender has not heard of the new link
+    bool peer_up_pending = false;  // the sender has not been told that the link is restored
   };
 
   template <class F>
-  static void each_way(F&& f) {
+  static void for_each_direction(F&& f) {
     for (uint32_t a = 0; a < kNodes; ++a) {
       for (uint32_t i = 1; i < kNodes; ++i) f(a, (a + i) % kNodes);
     }
   }
-  void carry(uint32_t from, const Outbox& out) {
+  void transmit(uint32_t from, const Outbox& out) {
     for (const Outbox::Send& s : out.sends) {
-      Way& way = ways_[from][s.to.value];
-      if (!way.down) way.flying.push_back({NodeId{from}, s.to, {}, s.kind, s.body, s.stream});
+      Direction& direction = directions_[from][s.to.value];
+      if (!direction.down)
+        direction.in_flight.push_back({NodeId{from}, s.to, {}, s.kind, s.body, s.stream});
     }
   }
-  void say(uint32_t a, uint32_t b) {
+  void send_next_number(uint32_t a, uint32_t b) {
     Outbox out;
     Writer body;
-    body.put(StreamHead{}).put(++ways_[a][b].said);
-    if (in_body_) {
+    body.put(StreamHead{}).put(++directions_[a][b].sent);
+    if (head_in_body_) {
       streams_[a].send(NodeId{b}, Kind::mix, std::move(body), out);
     } else {
       out.send(NodeId{b}, Kind::mix, std::move(body).take());
       streams_[a].send_all(NodeId{a}, 0, out);
     }
-    carry(a, out);
+    transmit(a, out);
   }
   void deliver(uint32_t a, uint32_t b) {
-    Way& way = ways_[a][b];
-    if (way.flying.empty()) return;
-    const Envelope message = way.flying.front();
-    way.flying.pop_front();
+    Direction& direction = directions_[a][b];
+    if (direction.in_flight.empty()) return;
+    const Envelope message = direction.in_flight.front();
+    direction.in_flight.pop_front();
     Outbox out;
-    const bool next =
-        in_body_ ? streams_[b].accept(message) : streams_[b].admit(MessageArrived{message}, out);
-    if (!next && (defect_ != Defect::all_admitted || message.kind != Kind::mix)) return;
+    const bool next = head_in_body_ ? streams_[b].accept(message)
+                                    : streams_[b].admit(MessageArrived{message}, out);
+    if (!next && (defect_ != Defect::admits_everything || message.kind != Kind::mix)) return;
     Reader reader(message.body);
     reader.get<StreamHead>();
-    right_ &= reader.get<uint32_t>() == ++way.heard;
+    correct_ &= reader.get<uint32_t>() == ++direction.received;
     streams_[b].acknowledge(NodeId{a}, false, out);
-    carry(b, out);
+    transmit(b, out);
   }
   void cut(uint32_t a, uint32_t b) {
-    for (Way* way : {&ways_[a][b], &ways_[b][a]}) {
-      way->flying.resize(random_.below(way->flying.size() + 1));
-      way->down = way->untold = true;
+    for (Direction* direction : {&directions_[a][b], &directions_[b][a]}) {
+      direction->in_flight.resize(random_.below(direction->in_flight.size() + 1));
+      direction->down = direction->peer_up_pending = true;
     }
   }
-  void mend(uint32_t a, uint32_t b) {
-    ways_[a][b].down = ways_[b][a].down = false;
-    if (!std::exchange(ways_[a][b].untold, false)) return;
+  void reconnect(uint32_t a, uint32_t b) {
+    directions_[a][b].down = directions_[b][a].down = false;
+    if (!std::exchange(directions_[a][b].peer_up_pending, false)) return;
     Outbox out;
-    streams_[a].admit(PeerUp{NodeId{b}, defect_ != Defect::nothing_sent_again}, out);
-    carry(a, out);
+    streams_[a].admit(PeerUp{NodeId{b}, defect_ != Defect::never_resends}, out);
+    transmit(a, out);
   }
 
   Random random_;
-  const bool in_body_;  // where the head travels
+  const bool head_in_body_;  // otherwise the StreamHead travels in the envelope
   const Defect defect_;
   std::vector<Streams> streams_;
-  Way ways_[kNodes][kNodes];
-  bool right_ = true;
+  Direction directions_[kNodes][kNodes];
+  bool correct_ = true;
 };
 
-TEST_F(StreamsTest, Whenever_links_are_lost_all_comes_once_and_in_order_and_little_is_kept) {
+TEST_F(StreamsTest, Messages_arrive_once_and_in_order_and_few_are_kept_when_links_break_at_random) {
   for (uint64_t seed = 1; seed <= 500; ++seed) {
-    ASSERT_TRUE(Counting(seed, Counting::Defect::none).run()) << "seed " << seed;
+    ASSERT_TRUE(CountingSimulation(seed, CountingSimulation::Defect::none).run())
+        << "seed " << seed;
   }
 }
 
-TEST_F(StreamsTest, A_node_that_sends_nothing_again_or_admits_everything_is_caught) {
+TEST_F(StreamsTest, Control_a_node_that_never_resends_or_admits_everything_is_caught) {
   for (uint64_t seed = 1; seed <= 20; ++seed) {
-    EXPECT_FALSE(Counting(seed, Counting::Defect::nothing_sent_again).run()) << seed;
-    EXPECT_FALSE(Counting(seed, Counting::Defect::all_admitted).run()) << seed;
+    EXPECT_FALSE(CountingSimulation(seed, CountingSimulation::Defect::never_resends).run()) << seed;
+    EXPECT_FALSE(CountingSimulation(seed, CountingSimulation::Defect::admits_everything).run())
+        << seed;
   }
 }
 
-TEST_F(StreamsTest, A_body_is_kept_without_a_copy_and_not_at_all_for_this_node) {
+TEST_F(StreamsTest, Send_all_keeps_a_body_without_copying_it_and_skips_messages_to_this_node) {
   const Bytes body = Bytes::copy_of("a mean");
   Outbox out;
   out.send(kThere, Kind::chunk_mean, body);

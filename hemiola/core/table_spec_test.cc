@@ -7,7 +7,7 @@
 namespace hemiola {
 namespace {
 
-TEST(TableSpec, A_row_begins_alike_wherever_it_is_made_and_unlike_its_neighbour) {
+TEST(TableSpec, An_initial_row_is_reproducible_and_differs_from_the_next_row) {
   TableSpec spec{.name = "t", .rows = 10, .row_length = 6, .value_columns = 4};
   spec.init = {Initialiser::Kind::uniform, -2, 3, 0.5F, 7};
   std::vector<float> one(6), again(6), other(6);
@@ -31,7 +31,7 @@ TEST(TableSpec, Rows_are_padded_to_cache_lines_where_that_costs_little) {
   EXPECT_EQ(row_stride(1), 1U);
 }
 
-TEST(TableSpec, Zeros_are_known_as_such_and_a_state_that_counts_is_none) {
+TEST(TableSpec, Starts_as_zeros_requires_zero_values_and_zero_optimiser_state) {
   TableSpec spec{.name = "t", .rows = 10, .row_length = 6, .value_columns = 4};
   EXPECT_TRUE(starts_as_zeros(spec));
   spec.init.state = 1;

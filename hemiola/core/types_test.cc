@@ -9,7 +9,7 @@
 namespace hemiola {
 namespace {
 
-TEST(Id, Two_kinds_of_number_cannot_be_mixed_up) {
+TEST(Id, Different_id_types_cannot_be_mixed_up) {
   static_assert(!std::is_convertible_v<NodeId, WorkerId>);
   static_assert(!std::is_constructible_v<NodeId, WorkerId>);
   static_assert(!std::is_convertible_v<uint32_t, Key>);
@@ -18,19 +18,19 @@ TEST(Id, Two_kinds_of_number_cannot_be_mixed_up) {
   static_assert(!std::is_constructible_v<Instant, Duration>);
 }
 
-TEST(Id, Costs_no_more_than_its_number) {
+TEST(Id, An_id_is_as_small_as_its_integer_and_trivially_copyable) {
   static_assert(sizeof(Key) == 8 && std::is_trivially_copyable_v<Key>);
   static_assert(sizeof(Instant) == 8 && std::is_trivially_copyable_v<Instant>);
 }
 
-TEST(Id, Is_ordered_and_hashed_by_its_number) {
+TEST(Id, Ids_are_ordered_and_hashed_by_their_value) {
   EXPECT_LT(Key{3}, Key{4});
   const std::unordered_set<Key> keys = {Key{1}, Key{2}, Key{1}};
   EXPECT_EQ(keys.size(), 2u);
   EXPECT_TRUE(keys.contains(Key{2}));
 }
 
-TEST(Clock, Never_is_later_than_every_tick_and_ticks_may_be_negative) {
+TEST(Clock, Clocks_may_be_negative_and_kClockNever_is_later_than_a_large_clock) {
   EXPECT_GT(kClockNever, Clock{1 << 30});
   EXPECT_EQ(Clock{2} + -3, Clock{-1});
   EXPECT_LT(Clock{-1}, Clock{0});

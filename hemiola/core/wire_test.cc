@@ -9,7 +9,7 @@ namespace {
 
 Bytes first_bytes(const Bytes& all, size_t size) { return Bytes::copy_of(all.span().first(size)); }
 
-TEST(Wire, What_was_written_is_read_in_the_same_order) {
+TEST(Wire, Values_are_read_in_the_order_in_which_they_were_written) {
   Writer writer;
   const std::vector<float> floats = {1.5f, -2.0f};
   writer.put(uint8_t{7}).put(NodeId{3}).put_text("hemiola").put_all(std::span(floats)).put(-1.25);
@@ -43,7 +43,7 @@ TEST(Wire, Empty_lists_and_texts_come_back_empty) {
   EXPECT_TRUE(reader.finished());
 }
 
-TEST(Wire, A_writer_grows_beyond_what_was_expected) {
+TEST(Wire, A_writer_grows_beyond_its_initial_capacity) {
   Writer writer(1);
   std::vector<uint32_t> many(10'000);
   for (uint32_t i = 0; i < many.size(); ++i) writer.put(many[i] = i);
@@ -52,16 +52,16 @@ TEST(Wire, A_writer_grows_beyond_what_was_expected) {
   EXPECT_EQ(std::memcmp(message.data(), many.data(), message.size()), 0);
 }
 
-TEST(Wire, A_count_can_be_written_when_it_is_known) {
+TEST(Wire, A_count_can_be_patched_after_the_elements_are_written) {
   Writer writer;
-  const size_t place = writer.size();
-  writer.put(uint32_t{0}).put(uint8_t{5}).put(uint8_t{6}).patch(place, uint32_t{2});
+  const size_t count_offset = writer.size();
+  writer.put(uint32_t{0}).put(uint8_t{5}).put(uint8_t{6}).patch(count_offset, uint32_t{2});
   const Bytes message = std::move(writer).take();
   Reader reader(message);
   EXPECT_EQ(reader.get_all<uint8_t>(), (std::vector<uint8_t>{5, 6}));
 }
 
-TEST(Wire, After_a_read_that_does_not_fit_all_reads_give_zeros) {
+TEST(Wire, After_a_read_past_the_end_all_reads_return_zeros) {
   const Bytes message = Bytes::copy_of("\x01\x02\x03");
   Reader reader(message);
   EXPECT_EQ(reader.get<uint8_t>(), 1);
@@ -73,7 +73,7 @@ TEST(Wire, After_a_read_that_does_not_fit_all_reads_give_zeros) {
   EXPECT_FALSE(reader.finished());
 }
 
-TEST(Wire, Bytes_left_over_are_not_a_finished_message) {
+TEST(Wire, A_reader_with_unread_bytes_is_not_finished) {
   const Bytes message = Bytes::copy_of("\x01\x02");
   Reader reader(message);
   reader.get<uint8_t>();
@@ -81,7 +81,7 @@ TEST(Wire, Bytes_left_over_are_not_a_finished_message) {
   EXPECT_FALSE(reader.finished());
 }
 
-TEST(Wire, A_count_that_cannot_fit_fails_before_it_allocates) {
+TEST(Wire, A_count_that_exceeds_the_message_fails_without_allocating) {
   Writer writer;
   writer.put(UINT32_MAX).put(uint64_t{1});
   const Bytes message = std::move(writer).take();
@@ -90,7 +90,7 @@ TEST(Wire, A_count_that_cannot_fit_fails_before_it_allocates) {
   EXPECT_FALSE(reader.ok());
 }
 
-TEST(Wire, A_count_whose_bytes_overflow_a_size_fails) {
+TEST(Wire, A_count_whose_size_in_bytes_overflows_fails) {
   const Bytes message = Bytes::copy_of("12345678");
   Reader reader(message);
   EXPECT_EQ(reader.skip_all<uint64_t>(SIZE_MAX / 4), nullptr);
@@ -107,7 +107,7 @@ TEST(Wire, A_bool_is_0_or_1_and_nothing_else) {
   EXPECT_FALSE(reader.ok());
 }
 
-TEST(Wire, Every_shortened_message_is_noticed) {
+TEST(Wire, Truncation_is_detected_at_every_length) {
   Writer writer;
   writer.put(uint16_t{9}).put_text("some text").put_all(std::span<const uint32_t>({1u, 2u, 3u}));
   const Bytes whole = std::move(writer).take();
@@ -128,9 +128,9 @@ TEST(Wire, Garbage_is_never_read_past_its_end) {
     for (std::byte& b : block.span()) b = static_cast<std::byte>(random.below(4) ? 0 : random());
     const Bytes garbage = std::move(block).freeze();
     Reader reader(garbage);
-    size_t held = 0;
-    while (reader.ok() && reader.left() > 0) held += reader.get_all<uint16_t>().size();
-    EXPECT_LE(held * sizeof(uint16_t), garbage.size());
+    size_t values_read = 0;
+    while (reader.ok() && reader.left() > 0) values_read += reader.get_all<uint16_t>().size();
+    EXPECT_LE(values_read * sizeof(uint16_t), garbage.size());
   }
 }
 

@@ -17,7 +17,7 @@ std::vector<uint32_t> numbers(size_t count) {
   return all;
 }
 
-TEST(BigArray, It_grows_like_a_vector_in_memory_and_in_a_file) {
+TEST(BigArray, An_array_grows_like_a_vector_in_memory_and_in_a_file) {
   const test::TempFolder folder;
   const std::vector<uint32_t> want = numbers(1'000'000);
   for (const bool in_file : {false, true}) {
@@ -34,7 +34,7 @@ TEST(BigArray, It_grows_like_a_vector_in_memory_and_in_a_file) {
   }
 }
 
-TEST(BigArray, A_saved_one_is_mapped_again_and_grows_in_memory) {
+TEST(BigArray, A_saved_array_can_be_mapped_and_then_grows_without_changing_the_file) {
   const test::TempFolder folder;
   const std::vector<uint32_t> want = numbers(100'000);
   BigArray<uint32_t> array(want);
@@ -53,7 +53,7 @@ TEST(BigArray, A_saved_one_is_mapped_again_and_grows_in_memory) {
   }
 }
 
-TEST(BigArray, A_copy_and_what_was_moved_from_are_arrays_of_their_own) {
+TEST(BigArray, A_copy_is_independent_and_a_move_keeps_the_elements) {
   const test::TempFolder folder;
   BigArray<char> array{'a', 'b'};
   array.bytes().keep_in(folder.path("a"));
@@ -64,7 +64,7 @@ TEST(BigArray, A_copy_and_what_was_moved_from_are_arrays_of_their_own) {
   EXPECT_EQ(moved, (BigArray<char>{'a', 'b'}));
 }
 
-TEST(BigArray, A_file_of_another_size_and_a_folder_that_is_not_there_are_reported) {
+TEST(BigArray, A_wrong_file_size_or_a_missing_file_or_folder_is_an_error) {
   const test::TempFolder folder;
   folder.write("a", "12345");
   EXPECT_THROW(BigBytes::mapped(folder.path("a"), 4), DiskError);
@@ -73,7 +73,7 @@ TEST(BigArray, A_file_of_another_size_and_a_folder_that_is_not_there_are_reporte
   EXPECT_THROW(bytes.keep_in(folder.path("no/a")), DiskError);
 }
 
-TEST(BigArray, Damage_is_found_where_it_is_and_the_file_is_removed) {
+TEST(BigArray, Only_checking_the_damaged_range_fails_and_removes_the_file) {
   const test::TempFolder folder;
   BigArray<uint32_t> array(numbers(100'000));
   std::vector<uint32_t> sums;

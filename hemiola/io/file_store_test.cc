@@ -25,7 +25,7 @@ void publish(const std::string& path, const std::string& text, const FileStore& 
   file.commit();
 }
 
-TEST(FileStore, A_new_file_holds_what_was_written) {
+TEST(FileStore, A_new_file_holds_the_written_bytes_and_cannot_be_created_twice) {
   const TempFolder folder;
   const std::string path = folder.path("file");
   std::unique_ptr<FileStore::File> file;
@@ -38,7 +38,7 @@ TEST(FileStore, A_new_file_holds_what_was_written) {
   EXPECT_EQ(disk().create(path, again), EEXIST);
 }
 
-TEST(FileStore, Names_are_listed_in_order_and_of_no_folder_there_are_none) {
+TEST(FileStore, Names_are_listed_in_order_and_a_missing_folder_lists_as_empty) {
   const TempFolder folder;
   folder.write("b", "");
   folder.write("a", "");
@@ -53,7 +53,7 @@ TEST(FileStore, Names_are_listed_in_order_and_of_no_folder_there_are_none) {
   EXPECT_EQ(disk().sync_folder(folder.path("c")), ENOENT);
 }
 
-TEST(FileStore, A_published_file_survives_a_crash_at_every_call_as_old_or_new) {
+TEST(FileStore, A_crash_at_any_call_while_publishing_leaves_the_old_or_the_new_file) {
   uint64_t calls = 0;
   bool was_old = false, was_new = false;
   for (uint64_t at = 0; at == 0 || at < calls; ++at) {
@@ -70,16 +70,16 @@ TEST(FileStore, A_published_file_survives_a_crash_at_every_call_as_old_or_new) {
       was_new |= found == "new text";
     }
     const TempFolder folder;
-    FaultyDisk whole({});
-    publish(folder.path("file"), "new text", whole);
-    calls = whole.calls();
+    FaultyDisk fault_free({});
+    publish(folder.path("file"), "new text", fault_free);
+    calls = fault_free.calls();
   }
   EXPECT_EQ(calls, 5u);  // create, write, sync, rename, sync of the folder
   EXPECT_TRUE(was_old && was_new);
 }
 
-// Proves that the faulty disk shows this fault; the test above needs it.
-TEST(FileStore, Without_syncing_a_crash_leaves_half_a_file) {
+// A negative control for the test above: the faulty disk really does lose unsynced data.
+TEST(FileStore, Without_syncing_a_crash_can_leave_an_incomplete_file) {
   bool torn = false;
   for (uint64_t seed = 0; seed < 20; ++seed) {
     const TempFolder folder;
@@ -96,7 +96,7 @@ TEST(FileStore, Without_syncing_a_crash_leaves_half_a_file) {
   EXPECT_TRUE(torn);
 }
 
-TEST(FileStore, A_name_that_was_not_synced_may_be_lost) {
+TEST(FileStore, A_new_file_may_be_lost_if_its_folder_was_not_synced) {
   bool lost = false, stayed = false;
   for (uint64_t seed = 0; seed < 20; ++seed) {
     const TempFolder folder;
@@ -111,7 +111,7 @@ TEST(FileStore, A_name_that_was_not_synced_may_be_lost) {
   EXPECT_TRUE(lost && stayed);
 }
 
-TEST(FileStore, Every_call_that_fails_is_reported_and_leaves_the_old_file) {
+TEST(FileStore, A_failed_call_is_reported_and_leaves_exactly_one_complete_file) {
   for (uint64_t at = 0; at < 5; ++at) {
     const TempFolder folder;
     const std::string path = folder.path("file");

@@ -5,7 +5,7 @@
 namespace hemiola {
 namespace {
 
-TEST(PageSums, A_changed_byte_is_found_in_its_page_until_the_page_was_compared) {
+TEST(PageSums, A_changed_byte_is_detected_unless_its_page_was_already_verified) {
   std::vector<std::byte> bytes(3 * PageSums::kPage + 5);
   for (size_t i = 0; i < bytes.size(); ++i) bytes[i] = static_cast<std::byte>(i * i >> 3);
   std::vector<uint32_t> sums;

@@ -17,7 +17,7 @@ size_t files_in(const test::TempFolder& folder) {
   return static_cast<size_t>(std::distance(fs::directory_iterator(folder.path("")), {}));
 }
 
-TEST(PublishTest, A_file_appears_when_it_is_whole) {
+TEST(PublishTest, A_file_appears_only_after_commit) {
   const test::TempFolder folder;
   const std::string path = folder.path("file");
   {
@@ -31,7 +31,7 @@ TEST(PublishTest, A_file_appears_when_it_is_whole) {
   EXPECT_EQ(files_in(folder), 1u);
 }
 
-TEST(PublishTest, A_file_that_is_given_up_leaves_the_old_one_and_nothing_else) {
+TEST(PublishTest, Without_commit_the_old_file_stays_and_no_temporary_file_remains) {
   const test::TempFolder folder;
   const std::string path = folder.write("file", "old");
   {
@@ -42,7 +42,7 @@ TEST(PublishTest, A_file_that_is_given_up_leaves_the_old_one_and_nothing_else) {
   EXPECT_EQ(files_in(folder), 1u);
 }
 
-TEST(PublishTest, A_link_is_replaced_and_its_file_stays) {
+TEST(PublishTest, A_symlink_is_replaced_and_its_target_is_unchanged) {
   const test::TempFolder folder;
   folder.write("old", "old");
   fs::create_symlink("old", folder.path("link"));
@@ -53,7 +53,7 @@ TEST(PublishTest, A_link_is_replaced_and_its_file_stays) {
   EXPECT_EQ(folder.read("old"), "old");
 }
 
-TEST(PublishTest, A_link_that_the_user_has_named_stays_and_its_file_is_replaced) {
+TEST(PublishTest, With_follow_links_the_symlink_stays_and_its_target_is_written) {
   const test::TempFolder folder;
   folder.write("old", "old");
   fs::create_symlink("old", folder.path("link"));
@@ -78,14 +78,14 @@ TEST(PublishTest, A_pipe_or_device_is_refused) {
   EXPECT_NE(test::error_of([&] { Publisher file(folder.path("link")); }), "");
 }
 
-TEST(PublishTest, A_place_that_cannot_be_written_is_named) {
+TEST(PublishTest, The_error_for_a_missing_folder_names_the_path) {
   const test::TempFolder folder;
   const std::string path = folder.path("no/such/folder");
   EXPECT_EQ(test::error_of([&] { Publisher file(path); }),
             "cannot create " + path + ": No such file or directory");
 }
 
-TEST(PublishTest, A_full_disk_is_reported_and_leaves_nothing) {
+TEST(PublishTest, A_failed_write_is_reported_and_leaves_no_file) {
   const test::TempFolder folder;
   const std::string path = folder.path("file");
   rlimit before{};
@@ -96,8 +96,8 @@ TEST(PublishTest, A_full_disk_is_reported_and_leaves_nothing) {
   ASSERT_EQ(setrlimit(RLIMIT_FSIZE, &small), 0);
   const std::string error = test::error_of([&] {
     Publisher file(path);
-    const std::string much(5000, 'x');
-    file.write(much.data(), much.size());
+    const std::string large_text(5000, 'x');
+    file.write(large_text.data(), large_text.size());
     file.commit();
   });
   setrlimit(RLIMIT_FSIZE, &before);

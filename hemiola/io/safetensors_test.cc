@@ -29,13 +29,13 @@ std::string entry(const std::string& name, const std::string& dtype, const std::
          ", \"data_offsets\": " + offsets + "}";
 }
 
-// The reader's error for such a file, without the beginning that all errors share.
-std::string refusal(const std::string& bytes) {
+// The reader's error for a file with these bytes, without the prefix that all errors share.
+std::string read_error_of(const std::string& bytes) {
   const TempFolder folder;
   const std::string path = folder.write("a.safetensors", bytes);
-  const std::string said = error_of([&] { SafetensorsFile file(path); });
-  const std::string begin = path + " is no safetensors file that can be read: ";
-  return said.starts_with(begin) ? said.substr(begin.size()) : said;
+  const std::string message = error_of([&] { SafetensorsFile file(path); });
+  const std::string prefix = path + " is no safetensors file that can be read: ";
+  return message.starts_with(prefix) ? message.substr(prefix.size()) : message;
 }
 
 std::vector<float> floats_of(const SafetensorsFile& file, const std::string& name) {
@@ -45,7 +45,7 @@ std::vector<float> floats_of(const SafetensorsFile& file, const std::string& nam
   return values;
 }
 
-TEST(Safetensors, What_is_written_in_pieces_is_read_back) {
+TEST(Safetensors, Tensors_that_are_written_in_chunks_are_read_back) {
   const TempFolder folder;
   const std::string path = folder.path("a.safetensors");
   std::vector<uint32_t> keys(100'000);
@@ -73,20 +73,20 @@ TEST(Safetensors, What_is_written_in_pieces_is_read_back) {
   EXPECT_EQ(std::filesystem::file_size(path), writer.bytes());
 }
 
-TEST(Safetensors, The_bytes_are_those_of_the_format) {
+TEST(Safetensors, The_written_bytes_match_the_safetensors_format) {
   const TempFolder folder;
   const std::string path = folder.path("a.safetensors");
   SafetensorsWriter writer(path, {{"x", DType::f32, {2}}});
   writer.write(std::vector<float>{1, 2});
   writer.commit();
   std::string header = R"({"x": {"dtype": "F32", "shape": [2], "data_offsets": [0, 8]}})";
-  header.resize(120, ' ');  // padded: with the length before it, a multiple of 64
+  header.resize(120, ' ');  // with the 8-byte length field, this makes a multiple of 64
   const float data[] = {1, 2};
   EXPECT_EQ(read_all(path),
             file_with(header, 0) + std::string(reinterpret_cast<const char*>(data), sizeof data));
 }
 
-TEST(Safetensors, An_empty_tensor_and_a_scalar_and_none_at_all_are_fine) {
+TEST(Safetensors, Empty_tensors_scalars_and_files_without_tensors_are_valid) {
   const TempFolder folder;
   const std::string path = folder.path("a.safetensors");
   SafetensorsWriter writer(path, {{"none", DType::f32, {0, 3}}, {"one", DType::f32, {}}});
@@ -95,10 +95,10 @@ TEST(Safetensors, An_empty_tensor_and_a_scalar_and_none_at_all_are_fine) {
   const SafetensorsFile file(path);
   EXPECT_EQ(file.data(file.tensor("none", DType::f32, 2)).size(), 0U);
   EXPECT_EQ(floats_of(file, "one"), std::vector<float>{5});
-  EXPECT_EQ(refusal(file_with("{}", 0)), "no error");
+  EXPECT_EQ(read_error_of(file_with("{}", 0)), "no error");
 }
 
-TEST(Safetensors, Tensors_of_other_types_and_in_any_order_do_no_harm) {
+TEST(Safetensors, Unsupported_dtypes_are_skipped_and_entries_may_come_in_any_order) {
   const TempFolder folder;
   const std::string path =
       folder.write("a.safetensors", file_with("{" + entry("late", "F32", "[1]", "[9, 13]") + "," +
@@ -122,78 +122,86 @@ TEST(Safetensors, A_file_that_was_not_committed_leaves_the_old_one_as_it_was) {
   EXPECT_EQ(read_all(path), "old");
 }
 
-TEST(Safetensors, A_file_that_cannot_be_there_is_named) {
+TEST(Safetensors, A_path_that_cannot_be_read_or_written_is_an_error) {
   const TempFolder folder;
-  const auto said = [&](const std::string& path) {
+  const auto open_error = [&](const std::string& path) {
     return error_of([&] { SafetensorsFile file(path); });
   };
-  EXPECT_EQ(said(folder.path("none")),
+  EXPECT_EQ(open_error(folder.path("none")),
             "cannot read " + folder.path("none") + ": No such file or directory");
-  EXPECT_EQ(said(folder.path("")), "cannot read " + folder.path("") + ": it is no regular file");
-  EXPECT_EQ(said(folder.write("short", "1234567")),
+  EXPECT_EQ(open_error(folder.path("")),
+            "cannot read " + folder.path("") + ": it is no regular file");
+  EXPECT_EQ(open_error(folder.write("short", "1234567")),
             "cannot read " + folder.path("short") + ": it has only 7 bytes");
   EXPECT_NE(error_of([&] { SafetensorsWriter(folder.path("no/where"), {}); }), "no error");
 }
 
-TEST(Safetensors, Each_lie_of_a_header_is_one_sentence) {
+TEST(Safetensors, Each_kind_of_invalid_header_has_a_specific_error_message) {
   std::string huge = file_with("{}", 0);
   huge[7] = '\x7F';
-  EXPECT_EQ(refusal(huge), "its header would have 9151314442816847874 bytes, more than 100000000");
-  EXPECT_EQ(refusal(file_with("{}", 0).substr(0, 9)),
+  EXPECT_EQ(read_error_of(huge),
+            "its header would have 9151314442816847874 bytes, more than 100000000");
+  EXPECT_EQ(read_error_of(file_with("{}", 0).substr(0, 9)),
             "its header would have 2 bytes, the file has 9");
-  EXPECT_EQ(refusal(file_with(" {}", 0)), "its header does not begin with `{`");
-  EXPECT_EQ(refusal(file_with("{\"a\": ", 0)), "expected a value, at byte 6");
-  EXPECT_EQ(refusal(file_with("{\"__metadata__\": 3}", 0)), "its `__metadata__` is no object");
-  EXPECT_EQ(refusal(file_with("{\"__metadata__\": {\"a\": 3}}", 0)),
+  EXPECT_EQ(read_error_of(file_with(" {}", 0)), "its header does not begin with `{`");
+  EXPECT_EQ(read_error_of(file_with("{\"a\": ", 0)), "expected a value, at byte 6");
+  EXPECT_EQ(read_error_of(file_with("{\"__metadata__\": 3}", 0)),
+            "its `__metadata__` is no object");
+  EXPECT_EQ(read_error_of(file_with("{\"__metadata__\": {\"a\": 3}}", 0)),
             "its `__metadata__` holds something that is no text");
-  EXPECT_EQ(refusal(file_with("{\"x\": 1}", 0)), "tensor `x` has no `dtype`");
-  EXPECT_EQ(refusal(file_with("{\"x\": {\"dtype\": 4}}", 0)), "tensor `x` has no `dtype`");
-  const auto one = [](const std::string& dtype, const std::string& shape,
-                      const std::string& offsets) {
-    return refusal(file_with("{" + entry("x", dtype, shape, offsets) + "}", 8));
+  EXPECT_EQ(read_error_of(file_with("{\"x\": 1}", 0)), "tensor `x` has no `dtype`");
+  EXPECT_EQ(read_error_of(file_with("{\"x\": {\"dtype\": 4}}", 0)), "tensor `x` has no `dtype`");
+  const auto entry_error = [](const std::string& dtype, const std::string& shape,
+                              const std::string& offsets) {
+    return read_error_of(file_with("{" + entry("x", dtype, shape, offsets) + "}", 8));
   };
-  EXPECT_EQ(one("F33", "[2]", "[0, 8]"), "tensor `x` has the unknown dtype `F33`");
+  EXPECT_EQ(entry_error("F33", "[2]", "[0, 8]"), "tensor `x` has the unknown dtype `F33`");
   for (const char* offsets : {"[0]", "8", "[0, 8, 9]", "[-1, 8]", "[0, 8.5]", "[\"0\", 8]"}) {
-    EXPECT_EQ(one("F32", "[2]", offsets), "tensor `x` has no `data_offsets` of two whole numbers");
+    EXPECT_EQ(entry_error("F32", "[2]", offsets),
+              "tensor `x` has no `data_offsets` of two whole numbers");
   }
-  EXPECT_EQ(one("F32", "[2]", "[8, 0]"),
+  EXPECT_EQ(entry_error("F32", "[2]", "[8, 0]"),
             "tensor `x` has data from byte 8 to 0, but the file has 8 bytes of data");
-  EXPECT_EQ(one("F32", "[4]", "[0, 16]"),
+  EXPECT_EQ(entry_error("F32", "[4]", "[0, 16]"),
             "tensor `x` has data from byte 0 to 16, but the file has 8 bytes of data");
-  EXPECT_EQ(one("F32", "2", "[0, 8]"), "tensor `x` has no `shape`");
-  EXPECT_EQ(one("F32", "[-2]", "[0, 8]"),
+  EXPECT_EQ(entry_error("F32", "2", "[0, 8]"), "tensor `x` has no `shape`");
+  EXPECT_EQ(entry_error("F32", "[-2]", "[0, 8]"),
             "tensor `x` has a `shape` that is not made of whole numbers");
-  EXPECT_EQ(one("F32", "[3]", "[0, 8]"), "tensor `x` has 8 bytes, but its shape asks for 12");
-  EXPECT_EQ(one("F32", "[4294967296, 4294967296]", "[0, 8]"),
+  EXPECT_EQ(entry_error("F32", "[3]", "[0, 8]"),
+            "tensor `x` has 8 bytes, but its shape asks for 12");
+  EXPECT_EQ(entry_error("F32", "[4294967296, 4294967296]", "[0, 8]"),
             "tensor `x` has a `shape` that is too large");
-  EXPECT_EQ(one("F32", "[1]", "[0, 4]"), "it has 8 bytes of data, but its tensors end at byte 4");
-  EXPECT_EQ(one("F32", "[1]", "[4, 8]"), "there is a gap before the data of tensor `x`");
-  EXPECT_EQ(refusal(file_with("{" + entry("x", "F32", "[2]", "[0, 8]") + "," +
-                                  entry("y", "F32", "[2]", "[4, 12]") + "}",
-                              12)),
+  EXPECT_EQ(entry_error("F32", "[1]", "[0, 4]"),
+            "it has 8 bytes of data, but its tensors end at byte 4");
+  EXPECT_EQ(entry_error("F32", "[1]", "[4, 8]"), "there is a gap before the data of tensor `x`");
+  EXPECT_EQ(read_error_of(file_with("{" + entry("x", "F32", "[2]", "[0, 8]") + "," +
+                                        entry("y", "F32", "[2]", "[4, 12]") + "}",
+                                    12)),
             "the data of tensor `y` overlap with another tensor's");
 }
 
-TEST(Safetensors, A_tensor_that_is_not_as_asked_for_is_told_by_name) {
+TEST(Safetensors, A_missing_tensor_or_a_wrong_dtype_or_rank_is_reported_by_name) {
   const TempFolder folder;
   const std::string path = folder.path("a.safetensors");
   SafetensorsWriter writer(path, {{"x", DType::f32, {1, 1}}});
   writer.write(std::vector<float>{5});
   writer.commit();
   const SafetensorsFile file(path);
-  const auto said = [&](const char* name, DType dtype, size_t dimensions) {
+  const auto tensor_error = [&](const char* name, DType dtype, size_t dimensions) {
     return error_of([&] { file.tensor(name, dtype, dimensions); });
   };
-  const std::string begin = path + " is no safetensors file that can be read: ";
-  EXPECT_EQ(said("y", DType::f32, 2),
-            begin + "tensor `y` is missing, or of a type that is not read here");
-  EXPECT_EQ(said("x", DType::u32, 2), begin + "tensor `x` holds F32 where U32 is expected");
-  EXPECT_EQ(said("x", DType::f32, 1), begin + "tensor `x` has 2 dimensions, not 1");
-  EXPECT_EQ(said("x", DType::f32, 2), "no error");
+  const std::string prefix = path + " is no safetensors file that can be read: ";
+  EXPECT_EQ(tensor_error("y", DType::f32, 2),
+            prefix + "tensor `y` is missing, or of a type that is not read here");
+  EXPECT_EQ(tensor_error("x", DType::u32, 2),
+            prefix + "tensor `x` holds F32 where U32 is expected");
+  EXPECT_EQ(tensor_error("x", DType::f32, 1), prefix + "tensor `x` has 2 dimensions, not 1");
+  EXPECT_EQ(tensor_error("x", DType::f32, 2), "no error");
 }
 
-// For changed, missing or extra bytes the reader throws one sentence, or reads only what is there.
-TEST(Safetensors, Damaged_files_are_refused_or_read_but_never_more) {
+// With changed, missing or extra bytes, the reader must either throw a one-line error or return
+// only data that lie within the file.
+TEST(Safetensors, Randomly_damaged_files_are_rejected_or_read_within_their_bounds) {
   const TempFolder folder;
   const std::string path = folder.path("a.safetensors");
   SafetensorsWriter writer(path, {{"keys", DType::u32, {4}}, {"values", DType::f32, {4, 2}}});
@@ -214,7 +222,7 @@ TEST(Safetensors, Damaged_files_are_refused_or_read_but_never_more) {
         bytes[at] = static_cast<char>(random.below(random.chance(.5) ? 256 : 58));
     }
     folder.write("b", bytes);
-    const std::string said = error_of([&] {
+    const std::string message = error_of([&] {
       const SafetensorsFile file(folder.path("b"));
       uint64_t seen = 0;
       for (const TensorInfo& t : file.tensors()) {
@@ -223,14 +231,14 @@ TEST(Safetensors, Damaged_files_are_refused_or_read_but_never_more) {
       }
       EXPECT_LE(seen, bytes.size());
     });
-    EXPECT_EQ(said.find('\n'), said.npos);
-    refused += said != "no error";
+    EXPECT_EQ(message.find('\n'), message.npos);
+    refused += message != "no error";
   }
   EXPECT_GT(refused, 200);
   EXPECT_LT(refused, 600);
 }
 
-TEST(Safetensors, The_checksum_is_that_of_zip) {
+TEST(Safetensors, The_checksum_is_the_CRC32_that_zip_uses) {
   const std::string text = "123456789";
   EXPECT_EQ(crc32(std::as_bytes(std::span(text))), 0xCBF43926U);
   const auto bytes = std::as_bytes(std::span(text));

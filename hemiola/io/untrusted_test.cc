@@ -35,7 +35,7 @@ TEST(Untrusted, A_link_is_found_at_any_depth) {
   EXPECT_NE(test::error_of([&] { refuse_special_files_below(folder.path("a")); }), "");
 }
 
-TEST(Untrusted, The_mark_of_a_cache_survives_a_rename_but_not_a_copy) {
+TEST(Untrusted, The_made_here_marker_survives_a_rename_but_not_a_copy) {
   const test::TempFolder folder;
   fs::create_directory(folder.path("draft"));
   EXPECT_FALSE(was_made_here(folder.path("draft")));

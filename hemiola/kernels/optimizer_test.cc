@@ -71,7 +71,7 @@ void expect_reference_steps(const RowOptimizer& optimizer, size_t dim) {
   EXPECT_EQ(row.back(), kGuard);
 }
 
-TEST(RowOptimizers, Follow_the_formulas_of_PyTorch) {
+TEST(RowOptimizers, Updates_follow_the_formulas_of_PyTorch_and_FBGEMM) {
   for (const auto make : {sgd, adagrad, rowwise_adagrad, adam}) {
     for (const float weight_decay : {0.0F, 0.1F}) {
       for (const size_t dim : {1, 3, 16, 31, 100}) {

@@ -26,7 +26,8 @@ void expect_near(const Floats& got, const Floats& want) {
   for (size_t i = 0; i < got.size(); ++i) EXPECT_NEAR(got[i], want[i], 1e-5) << "at " << i;
 }
 
-// Every length, one float off alignment, with a guard value behind the end.
+// The tests run the kernels at every length up to 150. Most of them offset the arrays by one float
+// to misalign them, and keep a guard value after the end.
 class VecTest : public test::SimdTest {
  protected:
   template <class Run>
@@ -38,7 +39,7 @@ class VecTest : public test::SimdTest {
   }
 };
 
-TEST_P(VecTest, Copy_add_subtract_and_axpy_do_what_their_plain_twins_do) {
+TEST_P(VecTest, Copy_add_subtract_and_axpy_match_the_scalar_reference) {
   for_all_lengths([](size_t n, const VecKernels& fast) {
     const Floats from = random_floats(n + 1, 1);
     const Floats start = random_floats(n + 2, 2);
@@ -55,7 +56,7 @@ TEST_P(VecTest, Copy_add_subtract_and_axpy_do_what_their_plain_twins_do) {
   });
 }
 
-TEST_P(VecTest, Adding_and_scaling_gives_the_bits_of_the_plain_twin_also_in_place) {
+TEST_P(VecTest, Add_and_scale_matches_the_scalar_reference_exactly_also_in_place) {
   for_all_lengths([](size_t n, const VecKernels& fast) {
     const Floats x = random_floats(n + 1, 3), y = random_floats(n + 2, 4);
     Floats want(n + 1), want_also(n + 2);
@@ -72,7 +73,7 @@ TEST_P(VecTest, Adding_and_scaling_gives_the_bits_of_the_plain_twin_also_in_plac
   });
 }
 
-TEST_P(VecTest, The_dot_product_is_that_of_the_plain_twin) {
+TEST_P(VecTest, The_dot_product_matches_the_scalar_reference) {
   for_all_lengths([](size_t n, const VecKernels& fast) {
     const Floats x = random_floats(n + 1, 3), y = random_floats(n + 1, 4);
     EXPECT_NEAR(fast.dot(x.data() + 1, y.data() + 1, n),
@@ -84,16 +85,16 @@ TEST_P(VecTest, Taking_the_delta_moves_the_base_to_the_value) {
   for_all_lengths([](size_t n, const VecKernels& fast) {
     const Floats value = random_floats(n + 2, 5);
     Floats base = random_floats(n + 2, 6), delta(n + 2, 9);
-    Floats base2 = base, delta2 = delta;
+    Floats want_base = base, want_delta = delta;
     EXPECT_EQ(fast.take_delta(value.data(), base.data() + 1, delta.data() + 1, n), n > 0);
-    VecKernels::plain.take_delta(value.data(), base2.data() + 1, delta2.data() + 1, n);
-    EXPECT_EQ(base, base2);
-    EXPECT_EQ(delta, delta2);
+    VecKernels::plain.take_delta(value.data(), want_base.data() + 1, want_delta.data() + 1, n);
+    EXPECT_EQ(base, want_base);
+    EXPECT_EQ(delta, want_delta);
     EXPECT_FALSE(fast.take_delta(value.data(), base.data() + 1, delta.data() + 1, n));
   });
 }
 
-TEST_P(VecTest, A_single_changed_float_is_noticed_wherever_it_stands) {
+TEST_P(VecTest, A_single_changed_float_is_detected_at_any_position) {
   for_all_lengths([](size_t n, const VecKernels& fast) {
     Floats value = random_floats(n, 7), base = value, delta(n);
     for (size_t i = 0; i < n; ++i) {
@@ -118,11 +119,11 @@ TEST_P(VecTest, A_refresh_keeps_what_was_added_since_the_last_base) {
   for_all_lengths([](size_t n, const VecKernels& fast) {
     const Floats fresh = random_floats(n + 1, 8);
     Floats value = random_floats(n + 2, 9), base = random_floats(n + 2, 10);
-    Floats value2 = value, base2 = base;
+    Floats want_value = value, want_base = base;
     fast.refresh(value.data() + 1, base.data() + 1, fresh.data(), n);
-    VecKernels::plain.refresh(value2.data() + 1, base2.data() + 1, fresh.data(), n);
-    EXPECT_EQ(value, value2);
-    EXPECT_EQ(base, base2);
+    VecKernels::plain.refresh(want_value.data() + 1, want_base.data() + 1, fresh.data(), n);
+    EXPECT_EQ(value, want_value);
+    EXPECT_EQ(base, want_base);
   });
 }
 

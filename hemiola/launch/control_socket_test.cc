@@ -21,27 +21,27 @@ class ControlSocketTest : public testing::Test {
   std::pair<ControlRequest, ControlResponse> ask(const ControlRequest& request,
                                                  const ControlResponse& answer) {
     ControlSocket control_socket(socket_, out_);
-    auto asker = std::async(std::launch::async, [&] { return ask_supervisor(out_, request); });
-    ControlRequest heard;
+    auto client = std::async(std::launch::async, [&] { return ask_supervisor(out_, request); });
+    ControlRequest received;
     pollfd ready{control_socket.fd(), POLLIN, 0};
     EXPECT_EQ(::poll(&ready, 1, 20'000), 1);
     control_socket.serve([&](const ControlRequest& r) {
-      heard = r;
+      received = r;
       return answer;
     });
-    return {heard, asker.get().value()};
+    return {received, client.get().value()};
   }
 
   const test::TempFolder folder_;
   const std::string socket_ = folder_.path("control"), out_ = folder_.path("run");
 };
 
-TEST_F(ControlSocketTest, A_request_and_its_answer_come_as_they_were) {
-  const auto [heard, said] = ask({What::leave, 2, {3, 0}}, {true, "node 3\nnode 0\n"});
-  EXPECT_EQ(heard.what, What::leave);
-  EXPECT_EQ(heard.nodes, (std::vector<uint32_t>{3, 0}));
-  EXPECT_TRUE(said.ok);
-  EXPECT_EQ(said.text, "node 3\nnode 0\n");
+TEST_F(ControlSocketTest, A_request_and_its_response_arrive_unchanged) {
+  const auto [received, response] = ask({What::leave, 2, {3, 0}}, {true, "node 3\nnode 0\n"});
+  EXPECT_EQ(received.what, What::leave);
+  EXPECT_EQ(received.nodes, (std::vector<uint32_t>{3, 0}));
+  EXPECT_TRUE(response.ok);
+  EXPECT_EQ(response.text, "node 3\nnode 0\n");
   const auto [next, refused] = ask({What::join, 4, {}}, {false, "no\n"});
   EXPECT_EQ(next.what, What::join);
   EXPECT_EQ(next.count, 4u);
@@ -49,7 +49,7 @@ TEST_F(ControlSocketTest, A_request_and_its_answer_come_as_they_were) {
   EXPECT_EQ(refused.text, "no\n");
 }
 
-TEST_F(ControlSocketTest, A_note_in_another_folder_does_not_reach_the_launcher) {
+TEST_F(ControlSocketTest, A_copy_of_the_run_folder_does_not_reach_the_supervisor) {
   const ControlSocket control_socket(socket_, out_);
   std::filesystem::copy(out_, folder_.path("stranger"));
   EXPECT_FALSE(ask_supervisor(folder_.path("stranger"), {}));
@@ -57,7 +57,7 @@ TEST_F(ControlSocketTest, A_note_in_another_folder_does_not_reach_the_launcher) 
   EXPECT_EQ(::poll(&ready, 1, 0), 0);
 }
 
-TEST_F(ControlSocketTest, Where_no_launcher_is_nobody_answers) {
+TEST_F(ControlSocketTest, There_is_no_response_if_no_supervisor_is_running) {
   EXPECT_FALSE(ask_supervisor(out_, {}));
   {
     const ControlSocket control_socket(socket_, out_);

@@ -5,7 +5,7 @@
 namespace hemiola {
 namespace {
 
-TEST(ExitTable, Has_a_line_for_each_process_in_order_of_nodes_and_time) {
+TEST(ExitTable, The_table_has_one_line_per_process_ordered_by_node_and_time) {
   EXPECT_EQ(exit_table({{2, 41, "here", "done", 12.34, 1},
                         {10, 7, "b.example", "left", 3, 0},
                         {2, 40, "here", "signal 9 (Killed)", 4.06, 0}}),

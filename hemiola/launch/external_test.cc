@@ -28,7 +28,7 @@ NodePlace place_of(const LaunchPlace& launched) {
   return external_place(launched, EngineConfig{}, events);
 }
 
-TEST(LaunchExternal, On_the_loopback_interface_nothing_needs_to_be_said) {
+TEST(LaunchExternal, A_job_on_the_loopback_interface_needs_no_settings) {
   const NodePlace first = place_of(place(0, "tcp:127.0.0.1:29400"));
   const NodePlace second = place_of(place(1, "tcp:127.0.0.1:29400"));
   EXPECT_EQ(first.listen, "tcp:127.0.0.1:29400");
@@ -43,7 +43,7 @@ TEST(LaunchExternal, Several_machines_need_a_secret) {
   EXPECT_NE(error.find("`cluster.secret_file`"), std::string::npos) << error;
 }
 
-TEST(LaunchExternal, What_cannot_be_right_is_refused_also_where_it_is_not_needed) {
+TEST(LaunchExternal, Invalid_connection_options_are_rejected_even_if_they_are_not_used) {
   const auto error = [](const ConnectionOptions& connections, bool launched) {
     EngineConfig config;
     config.connections = connections;
@@ -58,12 +58,12 @@ TEST(LaunchExternal, What_cannot_be_right_is_refused_also_where_it_is_not_needed
   EXPECT_NE(error({.rendezvous = "tcp:here:1"}, false).find("set RANK"), std::string::npos);
 }
 
-TEST(LaunchExternal, A_job_of_one_listens_nowhere) {
+TEST(LaunchExternal, A_single_node_job_has_no_listen_address) {
   const NodePlace alone = place_of({"srun", 0, 1, 0, ""});
   EXPECT_EQ(alone.listen, "");
 }
 
-TEST(LaunchExternal, The_own_address_depends_on_who_asks) {
+TEST(LaunchExternal, The_own_address_towards_loopback_is_the_loopback_address) {
   EXPECT_EQ(net::own_host_towards("127.0.0.1"), "127.0.0.1");
 }
 

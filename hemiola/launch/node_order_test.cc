@@ -57,7 +57,7 @@ TEST(NodeOrder, Decoding_restores_every_field) {
   EXPECT_EQ(decoded.place.secret, "secret");
 }
 
-TEST(NodeOrder, A_cut_off_order_is_refused) {
+TEST(NodeOrder, A_truncated_order_is_rejected) {
   const Bytes whole = encode(example());
   for (size_t size = 0; size < whole.size(); ++size) {
     EXPECT_THROW(decode_order(whole.slice(0, size)), Error) << size;

@@ -11,21 +11,21 @@
 namespace hemiola {
 namespace {
 
-TEST(PrivateFolder, What_a_killed_process_has_left_is_removed_by_the_next) {
+TEST(PrivateFolder, Creating_a_folder_removes_the_folder_of_a_killed_process) {
   const test::TempFolder shared;
-  const std::string in = shared.path("in");
-  std::filesystem::create_directories(in + "/hemiola-models");
-  const PrivateFolder alive(in);
+  const std::string parent = shared.path("in");
+  std::filesystem::create_directories(parent + "/hemiola-models");
+  const PrivateFolder alive(parent);
   const pid_t other = ::fork();
   if (other == 0) {
-    const PrivateFolder folder(in);
+    const PrivateFolder folder(parent);
     ::raise(SIGKILL);
   }
   ASSERT_EQ(::waitpid(other, nullptr, 0), other);
-  const auto count = [&] { return std::distance(std::filesystem::directory_iterator(in), {}); };
+  const auto count = [&] { return std::distance(std::filesystem::directory_iterator(parent), {}); };
   EXPECT_EQ(count(), 3);
   {
-    const PrivateFolder next(in);
+    const PrivateFolder next(parent);
     EXPECT_EQ(count(), 3);
   }
   EXPECT_EQ(count(), 2);

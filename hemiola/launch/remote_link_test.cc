@@ -14,9 +14,9 @@ class RemoteLinkTest : public testing::Test {
   RemoteLinkTest() {
     int ends[2];
     EXPECT_EQ(::socketpair(AF_UNIX, SOCK_STREAM, 0, ends), 0);
-    near_ = net::Fd(ends[0]);
-    far_ = net::Fd(ends[1]);
-    supervisor_.emplace(RemoteLink::End::supervisor, near_.get(), near_.get());
+    supervisor_end_ = net::Fd(ends[0]);
+    wrapper_end_ = net::Fd(ends[1]);
+    supervisor_.emplace(RemoteLink::End::supervisor, supervisor_end_.get(), supervisor_end_.get());
   }
 
   void receive_all() {
@@ -28,7 +28,7 @@ class RemoteLinkTest : public testing::Test {
     }
   }
 
-  net::Fd near_, far_;
+  net::Fd supervisor_end_, wrapper_end_;
   std::optional<RemoteLink> supervisor_;
   std::string output_;
   std::vector<Outbox::Proposal> proposals_;
@@ -46,7 +46,7 @@ TEST_F(RemoteLinkTest, Text_of_a_login_script_is_output_even_if_bytes_arrive_one
     wrapper.send(proposal_frame({Generation{4}, {.generation = Generation{5}}}));
   }
   for (char byte = 0; ::read(recorded.get(), &byte, 1) == 1; receive_all()) {
-    ASSERT_EQ(::write(far_.get(), &byte, 1), 1);
+    ASSERT_EQ(::write(wrapper_end_.get(), &byte, 1), 1);
   }
   EXPECT_EQ(output_, "Welcome \x01h\nepoch 1\n");
   ASSERT_EQ(proposals_.size(), 1u);
@@ -55,17 +55,17 @@ TEST_F(RemoteLinkTest, Text_of_a_login_script_is_output_even_if_bytes_arrive_one
 }
 
 TEST_F(RemoteLinkTest, Sending_to_an_end_that_does_not_read_neither_blocks_nor_loses_anything) {
-  RemoteLink wrapper(RemoteLink::End::wrapper, far_.get(), far_.get());
-  const std::string much(4 << 20, 'x');
-  wrapper.send({LinkFrame::Kind::output, much});
+  RemoteLink wrapper(RemoteLink::End::wrapper, wrapper_end_.get(), wrapper_end_.get());
+  const std::string large_text(4 << 20, 'x');
+  wrapper.send({LinkFrame::Kind::output, large_text});
   EXPECT_TRUE(wrapper.outgoing().full());
   while (wrapper.outgoing().waiting_fd() >= 0) {
     receive_all();
     wrapper.keep_alive();
   }
-  far_.reset();
+  wrapper_end_.reset();
   receive_all();
-  EXPECT_TRUE(output_ == much);
+  EXPECT_TRUE(output_ == large_text);
   EXPECT_TRUE(supervisor_->closed());
 }
 

@@ -7,7 +7,7 @@
 namespace hemiola {
 namespace {
 
-// The outcome in one line.
+// Describes the result of find_place() in one line, or returns its error message.
 std::string outcome(const Environment& environment, const LaunchHints& hints) {
   try {
     const auto p = find_place(environment, hints);
@@ -58,7 +58,7 @@ Environment without(Environment e, const char* key) {
   return e;
 }
 
-TEST(Rendezvous, Each_launcher_tells_the_place) {
+TEST(Rendezvous, The_rank_size_and_address_are_found_for_each_launcher) {
   check({
       {"nothing", {{"PATH", "/bin"}, {"RANK", "1"}}, {}, "no launcher"},
       {"slurm", kSlurm, {}, "Slurm: 3 of 4, local 1, tcp:n07:24567"},
@@ -113,7 +113,7 @@ TEST(Rendezvous, Each_launcher_tells_the_place) {
   });
 }
 
-TEST(Rendezvous, Missing_and_malformed_pieces_are_named) {
+TEST(Rendezvous, Errors_name_the_missing_or_malformed_variable_or_flag) {
   check({
       {"no size",
        without(kSlurm, "SLURM_NTASKS"),
@@ -194,7 +194,7 @@ TEST(Rendezvous, Contradictions_are_refused) {
   });
 }
 
-TEST(Rendezvous, The_first_host_of_a_list) {
+TEST(Rendezvous, The_first_host_is_extracted_from_a_Slurm_node_list) {
   EXPECT_EQ(first_host("node1"), "node1");
   EXPECT_EQ(first_host("a,b"), "a");
   EXPECT_EQ(first_host("n[001-004]"), "n001");
@@ -204,7 +204,7 @@ TEST(Rendezvous, The_first_host_of_a_list) {
   EXPECT_THROW(first_host("n[1-"), Error);
 }
 
-TEST(Rendezvous, An_environment_of_several_nodes_is_never_taken_for_one) {
+TEST(Rendezvous, A_multi_node_environment_is_not_mistaken_for_a_single_node) {
   const Environment sky = {{"SKYPILOT_NUM_NODES", "2"},
                            {"SKYPILOT_NODE_RANK", "1"},
                            {"SKYPILOT_NODE_IPS", "10.0.0.7\n10.0.0.8"}};

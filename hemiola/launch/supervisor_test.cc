@@ -17,8 +17,8 @@
 namespace hemiola {
 namespace {
 
-// The scripts run this test program in two more roles. They are chosen before main(), which belongs
-// to the test framework.
+// The scripts also run this test program as the remote wrapper or as a node. The role is chosen
+// during static initialisation, because main() belongs to the test framework.
 [[maybe_unused]] const bool kIsTestRunner = [] {
   const char* role = std::getenv("HEMIOLA_TEST_ROLE");
   if (role == nullptr) return true;
@@ -50,7 +50,8 @@ class Supervise : public testing::Test {
     folder_.write("joined", {kJoinedMessage});
     prepare("done", {.status = kDoneStatus});
     prepare("left", {.status = kLeftStatus});
-    // In place of `hemiola`. Without a store's file, the supervisor sees a job that has not begun.
+    // This script replaces the `hemiola` program. It runs no real membership store, so the
+    // supervisor sees a job that has not begun.
     options_.program = executable("hemiola", fmt::format(R"(
       [ "$1" = node ] || exec sleep 1000
       [ "$2" = --exec ] || exec bash {}
@@ -131,12 +132,12 @@ TEST_F(Supervise, A_program_without_Hemiola_gets_its_rank_and_runs_to_its_end) {
 }
 
 TEST_F(Supervise, A_program_that_fails_ends_the_others_and_passes_on_its_exit_code) {
-  // 4 is also the status of a node that has left.
+  // Exit code 4 equals kLeftStatus, but must not be taken to mean that the node has left.
   EXPECT_EQ(run_program("[ $RANK = 1 ] && exit 4; sleep 1000"), 4);
   EXPECT_EQ(printed_, "hemiola: node 1 ended with exit code 4\n");
 }
 
-TEST_F(Supervise, A_program_that_cannot_be_started_is_named) {
+TEST_F(Supervise, The_error_for_a_program_that_cannot_be_started_names_the_program) {
   options_.command = {"./none"};
   EXPECT_EQ(run(), 127);
   EXPECT_NE(printed_.find("cannot start ./none"), std::string::npos) << printed_;
@@ -159,7 +160,7 @@ TEST_F(Supervise, A_node_that_has_left_or_came_too_late_may_exit_with_any_code) 
   EXPECT_EQ(run_program("[ $RANK = 1 ] && send late && exit 9; send done"), 0);
 }
 
-TEST_F(Supervise, A_killed_program_is_restarted_alone) {
+TEST_F(Supervise, A_killed_program_is_restarted_without_restarting_the_others) {
   EXPECT_EQ(run_program(R"(
     echo $HEMIOLA_RESTARTS >> starts$RANK
     [ $RANK$HEMIOLA_RESTARTS != 10 ] || kill -KILL $$)"),
@@ -174,7 +175,8 @@ TEST_F(Supervise, A_job_that_loses_its_state_is_restarted_a_few_times) {
   EXPECT_EQ(checkpoint_searches_, 3);
 }
 
-// Whether some other process still runs at that moment is a matter of chance.
+// Whether another process is still running when the last member fails is a matter of timing, so it
+// must not affect the result.
 TEST_F(Supervise, An_error_in_the_last_member_fails_the_job_although_another_process_runs) {
   prepare("alone", {kAloneStatus, ErrorCode::job_failed, "any words"});
   EXPECT_EQ(run_built_in(R"(
@@ -185,7 +187,7 @@ TEST_F(Supervise, An_error_in_the_last_member_fails_the_job_although_another_pro
   EXPECT_EQ(checkpoint_searches_, 0);
 }
 
-TEST_F(Supervise, The_job_fails_at_once_if_a_node_that_it_needs_to_begin_is_given_up) {
+TEST_F(Supervise, The_job_fails_if_a_node_that_it_needs_to_begin_keeps_failing) {
   // One node waits for the other, whose replacements are killed too, or fail with an error.
   for (const char* end : {"kill -KILL $$", "exit 1"}) {
     EXPECT_NE(run_built_in(fmt::format(R"(
@@ -207,11 +209,11 @@ TEST_F(Supervise, The_children_of_a_script_end_with_it) {
   EXPECT_EQ(run_program("flock lock true"), 0);
 }
 
-TEST_F(Supervise, A_signal_is_passed_on_to_a_program_outside_the_job) {
+TEST_F(Supervise, A_signal_is_forwarded_to_a_program_that_has_not_joined_the_job) {
   EXPECT_EQ(run_program("[ $RANK = 1 ] && kill -TERM $PPID; sleep 1000"), 128 + SIGTERM);
 }
 
-TEST_F(Supervise, A_signal_becomes_a_request_for_a_program_in_the_job) {
+TEST_F(Supervise, A_signal_becomes_a_request_for_a_program_that_has_joined_the_job) {
   prepare("stopped", {.status = kEarlyStatus});
   config_.cluster.nodes = 1;
   EXPECT_EQ(run_program(R"(
@@ -224,14 +226,14 @@ TEST_F(Supervise, A_signal_becomes_a_request_for_a_program_in_the_job) {
   EXPECT_EQ(folder_.read("request"), "e");
 }
 
-TEST_F(Supervise, The_link_has_the_settings_and_serves_one_job) {
+TEST_F(Supervise, The_supervisor_link_provides_the_settings_and_can_be_used_only_once) {
   const std::string node = "HEMIOLA_TEST_ROLE=node HEMIOLA_TEST_ARGUMENT=bsp " + self_;
   EXPECT_EQ(run_program(node), 0);
   EXPECT_EQ(run_program(node + "; " + node), 8);
   EXPECT_EQ(SupervisorLink::of_this_process(), nullptr);
 }
 
-TEST_F(Supervise, Over_ssh_outcomes_and_exit_codes_stay_apart) {
+TEST_F(Supervise, Over_ssh_reported_outcomes_are_not_confused_with_exit_codes) {
   use_ssh();
   EXPECT_EQ(run_program("echo $RANK $LOCAL_RANK 'a  b' > $RANK"), 0);
   EXPECT_EQ(folder_.read("1"), "1 0 a  b\n");

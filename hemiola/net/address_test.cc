@@ -7,7 +7,7 @@
 namespace hemiola::net {
 namespace {
 
-std::string refusal(const std::string& text) {
+std::string address_error_of(const std::string& text) {
   try {
     resolve(Address::parse(text));
   } catch (const Error& error) {
@@ -16,7 +16,7 @@ std::string refusal(const std::string& text) {
   return "";
 }
 
-TEST(Address, Both_forms_are_read_and_written_back) {
+TEST(Address, Unix_and_TCP_addresses_are_parsed_and_printed_back) {
   for (const char* text :
        {"unix:/tmp/x", "tcp:localhost:80", "tcp:10.0.0.1:65535", "tcp:[::1]:0"}) {
     EXPECT_EQ(Address::parse(text).text(), text);
@@ -25,21 +25,22 @@ TEST(Address, Both_forms_are_read_and_written_back) {
   EXPECT_EQ(Address::parse("tcp:h:7").port, 7);
 }
 
-TEST(Address, Nonsense_is_refused_with_what_would_be_right) {
+TEST(Address, A_malformed_address_is_rejected_with_the_valid_formats) {
   for (const char* text : {"", "unix:", "tcp:", "tcp:host", "tcp::80", "tcp:host:", "tcp:host:x",
                            "tcp:host:65536", "tcp:host:1x", "http://host", "/tmp/x", "tcp:[]:1"}) {
-    EXPECT_NE(refusal(text).find("unix:/path or tcp:host:port"), std::string::npos) << text;
+    EXPECT_NE(address_error_of(text).find("unix:/path or tcp:host:port"), std::string::npos)
+        << text;
   }
 }
 
 TEST(Address, A_socket_path_that_is_too_long_is_refused_with_its_length) {
-  const std::string why = refusal("unix:/" + std::string(120, 'x'));
+  const std::string why = address_error_of("unix:/" + std::string(120, 'x'));
   EXPECT_NE(why.find("121 characters"), std::string::npos) << why;
   EXPECT_NE(why.find("107"), std::string::npos) << why;
-  EXPECT_EQ(refusal("unix:/" + std::string(106, 'x')), "");
+  EXPECT_EQ(address_error_of("unix:/" + std::string(106, 'x')), "");
 }
 
-TEST(Address, Only_what_never_leaves_the_machine_is_local) {
+TEST(Address, Only_Unix_sockets_and_loopback_addresses_are_local) {
   const auto local = [](const char* text) { return resolve(Address::parse(text))[0].is_local(); };
   EXPECT_TRUE(local("unix:/tmp/x"));
   EXPECT_TRUE(local("tcp:127.0.0.1:1"));
@@ -52,7 +53,7 @@ TEST(Address, Only_what_never_leaves_the_machine_is_local) {
   EXPECT_FALSE(local("tcp:[::ffff:10.0.0.1]:1"));
 }
 
-TEST(Address, A_resolved_address_names_itself) {
+TEST(Address, A_resolved_numeric_or_Unix_address_prints_as_the_original_text) {
   EXPECT_EQ(resolve(Address::parse("tcp:127.0.0.1:99"))[0].text(), "tcp:127.0.0.1:99");
   EXPECT_EQ(resolve(Address::parse("tcp:[::1]:99"))[0].text(), "tcp:[::1]:99");
   EXPECT_EQ(resolve(Address::parse("unix:/tmp/y"))[0].text(), "unix:/tmp/y");

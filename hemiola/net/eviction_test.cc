@@ -12,7 +12,7 @@ TEST(Eviction, A_flood_from_one_host_displaces_its_own_oldest_connection) {
   EXPECT_EQ(choose_eviction(candidates), 1u);
 }
 
-TEST(Eviction, An_idle_connection_gives_way_to_peers_that_share_a_host) {
+TEST(Eviction, An_old_idle_connection_is_evicted_before_new_ones_that_share_a_host) {
   const EvictionCandidate candidates[] = {{"tcp:10.0.0.1:7", seconds(1)},
                                           {"tcp:10.0.0.2:7", milliseconds(2)},
                                           {"tcp:10.0.0.2:8", milliseconds(1)}};

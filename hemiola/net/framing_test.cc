@@ -44,7 +44,7 @@ std::string text(const Bytes& bytes) {
   return std::string(reinterpret_cast<const char*>(bytes.data()), bytes.size());
 }
 
-TEST(Framing, A_message_comes_out_as_it_went_in) {
+TEST(Framing, Parsing_a_frame_restores_its_header_fields_and_body) {
   FrameParser parser(kPeer, kSelf, kMax);
   const std::string stream = frame("hello", kToyUpdate);
   const auto space = parser.space();
@@ -62,7 +62,7 @@ TEST(Framing, A_message_comes_out_as_it_went_in) {
   EXPECT_FALSE(parser.next());
 }
 
-TEST(Framing, Bodies_of_all_sizes_survive_any_cutting_of_the_stream) {
+TEST(Framing, Bodies_of_all_sizes_are_restored_however_the_stream_is_split) {
   for (const size_t step : {1u, 7u, 1000u, 65'536u, 1u << 30}) {
     Random random(step);
     std::vector<std::string> sent;
@@ -74,7 +74,7 @@ TEST(Framing, Bodies_of_all_sizes_survive_any_cutting_of_the_stream) {
       stream += frame(sent.back());
     }
     FrameParser parser(kPeer, kSelf, kMax);
-    const auto bodies = feed(parser, stream, step);  // all kept alive: no slice may be overwritten
+    const auto bodies = feed(parser, stream, step);  // kept, to detect overwritten slices
     ASSERT_EQ(parser.error(), "");
     ASSERT_EQ(bodies.size(), sent.size());
     for (size_t i = 0; i < sent.size(); ++i) ASSERT_EQ(text(bodies[i]), sent[i]);
@@ -103,7 +103,7 @@ TEST(Framing, Every_flipped_bit_is_found) {
   }
 }
 
-TEST(Framing, Each_kind_of_wrong_frame_has_its_sentence) {
+TEST(Framing, Each_kind_of_invalid_frame_has_a_specific_error_message) {
   const auto error = [](const std::string& stream, size_t max = kMax) {
     FrameParser parser(kPeer, kSelf, max);
     feed(parser, stream, 1 << 20);
@@ -119,7 +119,7 @@ TEST(Framing, Each_kind_of_wrong_frame_has_its_sentence) {
   EXPECT_EQ(error(damaged), "a frame arrived damaged (its checksum is wrong)");
 }
 
-TEST(Framing, Random_bytes_never_do_more_than_an_error) {
+TEST(Framing, Random_bytes_cause_neither_a_crash_nor_an_oversized_body) {
   Random random(9);
   for (int round = 0; round < 20'000; ++round) {
     std::string stream = random.chance(0.5) ? frame("first") : "";

@@ -9,7 +9,7 @@
 namespace hemiola::net {
 namespace {
 
-struct Pair {
+struct HandshakePair {
   Identity low{NodeId{0}, 2, "job", "secret"};
   Identity high{NodeId{1}, 2, "job", "secret"};
   bool low_dials = true;
@@ -22,7 +22,7 @@ struct Pair {
   bool low_done = false, high_done = false;
   bool same_key = false;
 
-  // Passes blocks to and fro until neither side has more to say.
+  // Passes blocks between the two sides until one of them has no reply.
   void run() {
     auto a = low_dials ? Handshake::dial(low, high.self, low_encrypts, random_nonce())
                        : Handshake::accept(low, low_encrypts, random_nonce());
@@ -39,47 +39,52 @@ struct Pair {
     if (low_done && high_done) same_key = a.session_key() == b.session_key();
   }
 
-  bool failed_with(const std::string& low_says, const std::string& high_says) const {
-    return !low_done && !high_done && low_why.find(low_says) != std::string::npos &&
-           high_why.find(high_says) != std::string::npos;
+  bool failed_with(const std::string& low_error, const std::string& high_error) const {
+    return !low_done && !high_done && low_why.find(low_error) != std::string::npos &&
+           high_why.find(high_error) != std::string::npos;
   }
 };
 
-TEST(Handshake, Two_nodes_of_a_job_agree_whoever_dials) {
+TEST(Handshake, Two_nodes_agree_on_a_session_key_whichever_of_them_dials) {
   for (const bool low_dials : {true, false}) {
-    Pair pair;
+    HandshakePair pair;
     pair.low_dials = low_dials;
     pair.run();
     EXPECT_TRUE(pair.low_done && pair.high_done && pair.same_key);
   }
 }
 
-TEST(Handshake, Each_difference_is_one_sentence_on_both_sides) {
+TEST(Handshake, A_mismatch_fails_on_both_sides_with_a_reason_and_without_a_retry) {
   for (const bool low_dials : {true, false}) {
-    const auto both = [&](auto change, const std::string& low_says, const std::string& high_says) {
-      Pair pair;
+    const auto expect_failure = [&](auto change, const std::string& low_error,
+                                    const std::string& high_error) {
+      HandshakePair pair;
       pair.low_dials = low_dials;
       change(pair);
       pair.run();
-      EXPECT_TRUE(pair.failed_with(low_says, high_says)) << pair.low_why << "\n" << pair.high_why;
+      EXPECT_TRUE(pair.failed_with(low_error, high_error)) << pair.low_why << "\n" << pair.high_why;
       EXPECT_FALSE(pair.low_retry || pair.high_retry);
     };
-    const std::string own = std::to_string(kWireVersion);
-    both([](Pair& p) { p.high.version = 99; }, "speaks wire version 99, this node speaks " + own,
-         "speaks wire version " + own + ", this node speaks 99");
-    both([](Pair& p) { p.high.job = "other"; }, "another job", "another job");
-    both([](Pair& p) { p.high.secret = "guess"; }, "different secrets", "different secrets");
-    both([](Pair& p) { p.high.secret = ""; }, "different secrets", "different secrets");
-    both([](Pair& p) { p.high.nodes = 3; }, "counts 3 nodes in the job, this node 2",
-         "counts 2 nodes in the job, this node 3");
-    both([](Pair& p) { p.high.self = NodeId{7}; }, "", "");
-    both([](Pair& p) { p.high_encrypts = true; }, "encryption", "encryption");
+    const std::string own_version = std::to_string(kWireVersion);
+    expect_failure([](HandshakePair& p) { p.high.version = 99; },
+                   "speaks wire version 99, this node speaks " + own_version,
+                   "speaks wire version " + own_version + ", this node speaks 99");
+    expect_failure([](HandshakePair& p) { p.high.job = "other"; }, "another job", "another job");
+    expect_failure([](HandshakePair& p) { p.high.secret = "guess"; }, "different secrets",
+                   "different secrets");
+    expect_failure([](HandshakePair& p) { p.high.secret = ""; }, "different secrets",
+                   "different secrets");
+    expect_failure([](HandshakePair& p) { p.high.nodes = 3; },
+                   "counts 3 nodes in the job, this node 2",
+                   "counts 2 nodes in the job, this node 3");
+    expect_failure([](HandshakePair& p) { p.high.self = NodeId{7}; }, "", "");
+    expect_failure([](HandshakePair& p) { p.high_encrypts = true; }, "encryption", "encryption");
   }
 }
 
 TEST(Handshake, The_lower_rank_refuses_a_second_connection_and_the_other_may_try_again) {
   for (const bool low_dials : {true, false}) {
-    Pair pair;
+    HandshakePair pair;
     pair.low_dials = low_dials;
     pair.low_taken = true;
     pair.run();
@@ -88,7 +93,7 @@ TEST(Handshake, The_lower_rank_refuses_a_second_connection_and_the_other_may_try
   }
 }
 
-TEST(Handshake, A_proof_of_another_connection_is_worth_nothing) {
+TEST(Handshake, A_replayed_proof_or_a_reflected_hello_is_refused) {
   const Identity low{NodeId{0}, 2, "job", "secret"};
   const Identity high{NodeId{1}, 2, "job", "secret"};
   auto first_dial = Handshake::dial(high, NodeId{0}, false, random_nonce());
@@ -100,13 +105,13 @@ TEST(Handshake, A_proof_of_another_connection_is_worth_nothing) {
   second_accept.on(hello, false);
   const auto outcome = second_accept.on(*proof.reply, false);
   EXPECT_TRUE(outcome.failed && !outcome.done);
-  // A node must not accept its own proof either.
+  // A node must not accept its own hello either.
   auto mirror = Handshake::dial(low, NodeId{1}, false, random_nonce());
   Block echo = mirror.opening();
   EXPECT_TRUE(mirror.on(echo, false).failed);
 }
 
-TEST(Handshake, Strange_blocks_are_refused) {
+TEST(Handshake, Garbage_and_out_of_order_blocks_are_refused) {
   const Identity low{NodeId{0}, 2, "job", "secret"};
   Block garbage;
   std::memset(static_cast<void*>(&garbage), 'G', sizeof(garbage));
@@ -133,16 +138,16 @@ void shake_hands_without_memory() {
       },
       [](void* old, size_t bytes, const char*, int) { return std::realloc(old, bytes); },
       [](void* old, const char*, int) { std::free(old); });
-  Pair().run();
+  HandshakePair().run();
   ::setenv("HEMIOLA_TEST_NO_MEMORY", "1", 1);
   try {
-    Pair().run();
+    HandshakePair().run();
   } catch (const std::bad_alloc&) {
     std::_Exit(0);
   }
 }
 
-TEST(HandshakeDeathTest, A_lack_of_memory_in_OpenSSL_is_reported_like_any_other) {
+TEST(HandshakeDeathTest, A_failed_allocation_in_OpenSSL_throws_bad_alloc) {
   GTEST_FLAG_SET(death_test_style, "threadsafe");
   EXPECT_EXIT(shake_hands_without_memory(), testing::ExitedWithCode(0), "");
 }

@@ -57,7 +57,7 @@ TEST_F(Http, Only_get_and_head_reach_the_handler) {
   EXPECT_EQ(status_of(request("GET /broken")), "500");
 }
 
-TEST_F(Http, On_loopback_the_host_must_be_this_machine) {
+TEST_F(Http, On_loopback_the_Host_header_must_name_this_machine) {
   EXPECT_TRUE(server_.is_loopback());
   for (const char* host : {"localhost:9000", "LOCALHOST", "127.0.0.1:1", "[::1]:80"}) {
     EXPECT_EQ(status_of(request("GET /", host)), "200") << host;
@@ -68,21 +68,21 @@ TEST_F(Http, On_loopback_the_host_must_be_this_machine) {
   EXPECT_EQ(status_of("GET / HTTP/1.0\r\n\r\n"), "403");
 }
 
-TEST_F(Http, Junk_is_refused) {
+TEST_F(Http, Malformed_and_oversized_requests_are_rejected) {
   for (const char* junk : {"\r\n\r\n", "GET\r\n\r\n", "GET /\r\n\r\n", "\x16\x03 a b\r\n\r\n"}) {
     EXPECT_EQ(status_of(junk), "400");
   }
   EXPECT_EQ(status_of(std::string(9000, 'x')), "431");
 }
 
-TEST_F(Http, Silent_clients_make_room_for_others) {
+TEST_F(Http, Idle_clients_are_evicted_to_make_room_for_others) {
   std::vector<Fd> silent;
   for (size_t i = 0; i < 3 * kConnections; ++i) silent.push_back(send("GET / HT"));
   EXPECT_EQ(status_of(request("GET /")), "200");
   EXPECT_EQ(response_to(silent[0]), "");
 }
 
-TEST_F(Http, A_client_that_does_not_read_or_that_vanishes_delays_nobody) {
+TEST_F(Http, A_client_that_does_not_read_or_disconnects_does_not_block_others) {
   const Fd slow = send(request("GET /large"));
   send(request("GET /large"));
   EXPECT_EQ(status_of(request("GET /")), "200");

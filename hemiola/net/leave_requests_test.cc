@@ -14,15 +14,16 @@ namespace {
 
 using From = LeaveRequests::From;
 
-// Runs in a process of its own, and returns as exit status what was asked for after `signal`.
-int told_after(From from, int signal) {
+// Sends `signal` to this process, which must be the child of a death test. Returns the exit status
+// for the resulting request: 1 for leaving, 2 for ending the whole job, and 3 if none arrives.
+int request_after_signal(From from, int signal) {
   LeaveRequests requests(from);
-  auto told = std::make_shared<std::promise<bool>>();
-  requests.set_handler([told](LeaveAsked asked) { told->set_value(asked.whole_job); });
+  auto received = std::make_shared<std::promise<bool>>();
+  requests.set_handler([received](LeaveAsked asked) { received->set_value(asked.whole_job); });
   ::kill(::getpid(), signal);
-  auto word = told->get_future();
-  if (word.wait_for(std::chrono::seconds(20)) != std::future_status::ready) return 3;
-  return word.get() ? 2 : 1;
+  auto whole_job = received->get_future();
+  if (whole_job.wait_for(std::chrono::seconds(20)) != std::future_status::ready) return 3;
+  return whole_job.get() ? 2 : 1;
 }
 
 // The signal would cut a plain sleep() short.
@@ -39,18 +40,19 @@ class LeaveRequestsTest : public testing::Test {
 
 TEST_F(LeaveRequestsTest, The_first_signal_of_a_user_asks_this_node_to_leave) {
   for (const int signal : {SIGINT, SIGTERM, SIGHUP}) {
-    EXPECT_EXIT(::_exit(told_after(From::user, signal)), testing::ExitedWithCode(1),
+    EXPECT_EXIT(::_exit(request_after_signal(From::user, signal)), testing::ExitedWithCode(1),
                 "a second signal ends it now");
   }
 }
 
 TEST_F(LeaveRequestsTest, The_launcher_asks_a_node_to_leave_or_the_job_to_end) {
-  EXPECT_EXIT(::_exit(told_after(From::launcher, SIGTERM)), testing::ExitedWithCode(1), "^$");
-  EXPECT_EXIT(::_exit(told_after(From::launcher, SIGINT)), testing::ExitedWithCode(2), "^$");
+  EXPECT_EXIT(::_exit(request_after_signal(From::launcher, SIGTERM)), testing::ExitedWithCode(1),
+              "^$");
+  EXPECT_EXIT(::_exit(request_after_signal(From::launcher, SIGINT)), testing::ExitedWithCode(2),
+              "^$");
 }
 
-TEST_F(LeaveRequestsTest,
-       Before_there_is_anything_to_put_in_order_a_users_signal_ends_the_process) {
+TEST_F(LeaveRequestsTest, A_users_signal_ends_the_process_if_no_handler_is_set_yet) {
   const auto begin = [] {
     LeaveRequests requests(From::user);
     signal_and_wait(SIGTERM);
@@ -58,7 +60,7 @@ TEST_F(LeaveRequestsTest,
   EXPECT_EXIT(begin(), testing::ExitedWithCode(130), "interrupted");
 }
 
-TEST_F(LeaveRequestsTest, What_a_launcher_asks_early_is_told_later) {
+TEST_F(LeaveRequestsTest, An_early_request_of_the_launcher_is_kept_until_a_handler_is_set) {
   const auto ask = [] {
     LeaveRequests requests(From::launcher);
     ::kill(::getpid(), SIGTERM);
@@ -70,10 +72,10 @@ TEST_F(LeaveRequestsTest, What_a_launcher_asks_early_is_told_later) {
   EXPECT_EXIT(ask(), testing::ExitedWithCode(1), "^$");
 }
 
-TEST_F(LeaveRequestsTest, A_signal_is_heard_in_a_process_that_had_threads_before) {
+TEST_F(LeaveRequestsTest, A_signal_is_received_even_if_other_threads_were_started_earlier) {
   const auto with_thread = [] {
     std::thread([] { std::this_thread::sleep_for(std::chrono::seconds(30)); }).detach();
-    ::_exit(told_after(From::launcher, SIGTERM));
+    ::_exit(request_after_signal(From::launcher, SIGTERM));
   };
   EXPECT_EXIT(with_thread(), testing::ExitedWithCode(1), "^$");
 }
@@ -90,10 +92,10 @@ TEST(SignalTimes, Signals_within_a_moment_of_the_first_one_are_the_same_request)
 TEST_F(LeaveRequestsTest, A_second_signal_of_a_user_ends_the_process) {
   const auto twice = [] {
     LeaveRequests requests(From::user);
-    std::promise<void> told;
-    requests.set_handler([&told](LeaveAsked) { told.set_value(); });
+    std::promise<void> received;
+    requests.set_handler([&received](LeaveAsked) { received.set_value(); });
     ::kill(::getpid(), SIGINT);
-    told.get_future().wait();
+    received.get_future().wait();
     ::sleep(1);
     signal_and_wait(SIGINT);
   };

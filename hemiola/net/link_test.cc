@@ -11,8 +11,8 @@ namespace hemiola::net {
 namespace {
 
 // Nodes 0 and 1, joined by a socket pair or by TCP.
-struct Joined {
-  explicit Joined(bool encrypted, bool tcp = false) {
+struct LinkPair {
+  explicit LinkPair(bool encrypted, bool tcp = false) {
     tcp ? connect_tcp() : connect_pair();
     for (int i = 0; i < 2; ++i) {
       auto tls = encrypted ? std::make_unique<TlsSession>(context, i == 0, SessionKey{}) : nullptr;
@@ -45,21 +45,21 @@ struct Joined {
   void exchange() {
     for (int i = 0; i < 2; ++i) {
       links[i]->flush();
-      links[i]->receive(false, [&, i](Envelope&& e) { got[i].push_back(std::move(e)); });
+      links[i]->receive(false, [&, i](Envelope&& e) { received[i].push_back(std::move(e)); });
     }
   }
 
   const TlsContext context{TlsSettings{}};
   Fd ends[2];
   std::unique_ptr<Link> links[2];
-  std::vector<Envelope> got[2];
+  std::vector<Envelope> received[2];
 };
 
 Bytes filled(size_t size, char with) { return Bytes::copy_of(std::string(size, with)); }
 
 TEST(Link, Messages_of_all_sizes_arrive_in_order_plain_or_encrypted) {
   for (const bool encrypted : {false, true}) {
-    Joined pair(encrypted);
+    LinkPair pair(encrypted);
     for (int i = 0; i < 20 && !(pair.links[0]->ready() && pair.links[1]->ready()); ++i) {
       pair.exchange();
     }
@@ -69,13 +69,14 @@ TEST(Link, Messages_of_all_sizes_arrive_in_order_plain_or_encrypted) {
       pair.links[0]->add(kToyAnswer, Generation{4}, filled(size, 'x'));
       pair.links[1]->add(kToyRequest, Generation{4}, filled(size, 'y'));
     }
-    for (int i = 0; i < 10'000 && (pair.got[0].size() < 7 || pair.got[1].size() < 7); ++i) {
+    for (int i = 0; i < 10'000 && (pair.received[0].size() < 7 || pair.received[1].size() < 7);
+         ++i) {
       pair.exchange();
     }
     for (int side = 0; side < 2; ++side) {
-      ASSERT_EQ(pair.got[side].size(), 7u);
+      ASSERT_EQ(pair.received[side].size(), 7u);
       for (int i = 0; i < 7; ++i) {
-        const Bytes& body = pair.got[side][static_cast<size_t>(i)].body;
+        const Bytes& body = pair.received[side][static_cast<size_t>(i)].body;
         ASSERT_EQ(body.size(), sizes[i]);
         if (body.empty()) continue;
         EXPECT_EQ(body.data()[body.size() / 2], static_cast<std::byte>(side ? 'x' : 'y'));
@@ -86,20 +87,20 @@ TEST(Link, Messages_of_all_sizes_arrive_in_order_plain_or_encrypted) {
   }
 }
 
-TEST(Link, A_full_socket_blocks_and_says_so_until_the_peer_reads) {
-  Joined pair(false);
+TEST(Link, A_link_with_a_full_socket_reports_blocked_until_the_peer_reads) {
+  LinkPair pair(false);
   pair.links[0]->add(kToyAnswer, Generation{1}, filled(8'000'000, 'x'));
   pair.links[0]->flush();
   EXPECT_TRUE(pair.links[0]->blocked());
   EXPECT_GT(pair.links[0]->backlog(), 0u);
-  for (int i = 0; i < 1000 && pair.got[1].empty(); ++i) pair.exchange();
+  for (int i = 0; i < 1000 && pair.received[1].empty(); ++i) pair.exchange();
   EXPECT_FALSE(pair.links[0]->blocked());
-  ASSERT_EQ(pair.got[1].size(), 1u);
+  ASSERT_EQ(pair.received[1].size(), 1u);
 }
 
 void expect_heartbeat_to_overtake(bool encrypted, bool tcp) {
   constexpr uint32_t kFrames = 64;
-  Joined pair(encrypted, tcp);
+  LinkPair pair(encrypted, tcp);
   Link& sender = *pair.links[0];
   while (!(sender.ready() && pair.links[1]->ready()) && !pair.is_broken()) pair.exchange();
   const Bytes large = filled(256 << 10, 'x'), small = filled(10, 'y');
@@ -110,11 +111,11 @@ void expect_heartbeat_to_overtake(bool encrypted, bool tcp) {
   EXPECT_TRUE(sender.blocked());
   EXPECT_EQ(sender.backlog(), 0u) << "model data must not hold up the workers' calls";
   sender.add(Kind::heartbeat, Generation{0}, small);
-  while (pair.got[1].size() <= kFrames && !pair.is_broken()) pair.exchange();
+  while (pair.received[1].size() <= kFrames && !pair.is_broken()) pair.exchange();
 
-  ASSERT_EQ(pair.got[1].size(), kFrames + 1);
+  ASSERT_EQ(pair.received[1].size(), kFrames + 1);
   uint32_t frames = 0;
-  for (const Envelope& message : pair.got[1]) {
+  for (const Envelope& message : pair.received[1]) {
     if (message.kind == Kind::heartbeat) {
       // A Unix socket takes up to its whole buffer, which the peer can read at once.
       EXPECT_LE(frames, tcp ? 3u : 10u);
@@ -134,17 +135,17 @@ TEST(Link, A_heartbeat_overtakes_model_data_which_keep_their_order) {
   }
 }
 
-TEST(Link, The_end_comes_after_the_last_message_and_sending_to_a_dead_peer_kills_nobody) {
-  Joined pair(false);
+TEST(Link, A_close_is_reported_after_the_last_message_and_a_reset_does_not_crash) {
+  LinkPair pair(false);
   pair.links[0]->add(kToyAnswer, Generation{1}, filled(100, 'x'));
   pair.links[0]->flush();
   pair.links[0].reset();
   pair.ends[0].reset();
-  auto& left = *pair.links[1];
-  left.receive(true, [&](Envelope&& e) { pair.got[1].push_back(std::move(e)); });
-  EXPECT_EQ(pair.got[1].size(), 1u);
-  EXPECT_EQ(left.broken(), "it closed the connection");
-  Joined other(false);
+  auto& survivor = *pair.links[1];
+  survivor.receive(true, [&](Envelope&& e) { pair.received[1].push_back(std::move(e)); });
+  EXPECT_EQ(pair.received[1].size(), 1u);
+  EXPECT_EQ(survivor.broken(), "it closed the connection");
+  LinkPair other(false);
   other.ends[1].reset();
   other.links[0]->add(kToyAnswer, Generation{1}, filled(100, 'x'));
   other.links[0]->flush();

@@ -21,8 +21,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// Records what its node hears; dials node 1 if it has an address.
-struct Diary {
+// Lines that describe a node's events and log messages, for which the test thread can wait.
+struct NodeLog {
   std::mutex mutex;
   std::condition_variable changed;
   std::vector<std::string> lines;
@@ -33,7 +33,7 @@ struct Diary {
     changed.notify_all();
   }
 
-  // Returns the first line that contains `part`, within 10 s.
+  // Waits up to 10 s for a line that contains `part`. Returns the latest such line, or "".
   std::string await(const std::string& part) {
     std::string found;
     std::unique_lock lock(mutex);
@@ -47,32 +47,33 @@ struct Diary {
   }
 };
 
+// Writes its node's link events to `node_log`, and dials node 1 if `address` is not empty.
 struct Recorder : StateMachine {
-  Recorder(Diary& d, std::string a) : diary(d), address(std::move(a)) {}
+  Recorder(NodeLog& d, std::string a) : node_log(d), address(std::move(a)) {}
 
   void on(Event& event, Instant, Outbox& out) override {
     if (std::holds_alternative<TimerFired>(event) && !address.empty()) {
       out.dial(NodeId{1}, address);
     } else if (auto* up = std::get_if<PeerUp>(&event)) {
-      diary.write(std::string("up ") + (up->again ? "again" : "first"));
+      node_log.write(std::string("up ") + (up->again ? "again" : "first"));
     } else if (auto* lost = std::get_if<PeerLost>(&event)) {
-      diary.write("lost " + lost->why);
+      node_log.write("lost " + lost->why);
     } else if (auto* arrived = std::get_if<MessageArrived>(&event)) {
-      diary.write("message of " + std::to_string(arrived->envelope.body.size()));
+      node_log.write("message of " + std::to_string(arrived->envelope.body.size()));
     }
   }
 
-  Diary& diary;
+  NodeLog& node_log;
   std::string address;
 };
 
-// Node 0 of two, alone in this process.
-class Lonely {
+// Runs node 0 of a two-node job in a thread. The test plays the part of node 1.
+class SingleNode {
  public:
   using Adjust = std::function<void(NodeOptions&)>;
 
-  explicit Lonely(Over over = Over::unix_sockets, const Adjust& adjust = {},
-                  const std::string& peer = "") {
+  explicit SingleNode(Over over = Over::unix_sockets, const Adjust& adjust = {},
+                      const std::string& peer = "") {
     auto listener = Listener::open(toy_address(over, "lonely"));
     address = listener.address();
     NodeOptions options{.self = NodeId{0}, .nodes = 2, .job = "toy", .secret = "shared"};
@@ -80,21 +81,23 @@ class Lonely {
     options.join_ms = 400;
     options.flush_ms = 100;
     options.max_frame_bytes = 1 << 20;
-    options.log = [this](Level, std::string_view text) { diary.write("log " + std::string(text)); };
+    options.log = [this](Level, std::string_view text) {
+      node_log.write("log " + std::string(text));
+    };
     if (adjust) adjust(options);
     auto core = std::make_unique<NodeCore>(NodeId{0});
-    core->add(StateMachineId::cluster, std::make_unique<Recorder>(diary, peer));
+    core->add(StateMachineId::cluster, std::make_unique<Recorder>(node_log, peer));
     node =
         std::make_unique<Node>(options, std::move(listener), std::move(core), [](WorkerPort&) {});
     thread_ = std::thread([this] { node->run(); });
   }
 
-  ~Lonely() {
+  ~SingleNode() {
     node->stop("test over");
     thread_.join();
   }
 
-  Diary diary;
+  NodeLog node_log;
   std::string address;
   std::unique_ptr<Node> node;
 
@@ -102,7 +105,7 @@ class Lonely {
   std::thread thread_;
 };
 
-// A hand-made peer, which blocks.
+// A peer that the test drives directly through a blocking socket.
 class FakePeer {
  public:
   explicit FakePeer(const std::string& address) {
@@ -123,8 +126,8 @@ class FakePeer {
     return block;
   }
 
-  // Introduces itself as node 1. Returns true if the node believes it.
-  bool introduce(const Identity& identity) {
+  // Performs the handshake with node 0 as `identity`. Returns true if it succeeds.
+  bool authenticate(const Identity& identity) {
     auto handshake = Handshake::dial(identity, NodeId{0}, false, random_nonce());
     std::optional<Block> block = handshake.opening();
     for (;;) {
@@ -174,42 +177,43 @@ size_t resident_bytes() {
   return resident * 4096;
 }
 
-TEST(Links, A_peer_by_hand_is_believed_and_its_messages_arrive) {
-  Lonely lonely;
-  FakePeer peer(lonely.address);
-  ASSERT_TRUE(peer.introduce(node_1())) << peer.why;
-  EXPECT_EQ(lonely.diary.await("up"), "up first");
+TEST(Links, A_peer_with_the_right_identity_is_accepted_and_its_messages_arrive) {
+  SingleNode single;
+  FakePeer peer(single.address);
+  ASSERT_TRUE(peer.authenticate(node_1())) << peer.why;
+  EXPECT_EQ(single.node_log.await("up"), "up first");
   peer.send(frame_from("abc"));
-  EXPECT_EQ(lonely.diary.await("message"), "message of 3");
+  EXPECT_EQ(single.node_log.await("message"), "message of 3");
 }
 
-TEST(Links, A_peer_that_comes_back_is_up_again) {
-  Lonely lonely;
+TEST(Links, A_peer_that_reconnects_is_reported_as_up_again) {
+  SingleNode single;
   {
-    FakePeer peer(lonely.address);
-    ASSERT_TRUE(peer.introduce(node_1()));
+    FakePeer peer(single.address);
+    ASSERT_TRUE(peer.authenticate(node_1()));
   }
-  EXPECT_NE(lonely.diary.await("lost").find("node 1: it closed the connection"), std::string::npos);
-  FakePeer peer(lonely.address);
-  ASSERT_TRUE(peer.introduce(node_1()));
-  EXPECT_EQ(lonely.diary.await("up again"), "up again");
+  EXPECT_NE(single.node_log.await("lost").find("node 1: it closed the connection"),
+            std::string::npos);
+  FakePeer peer(single.address);
+  ASSERT_TRUE(peer.authenticate(node_1()));
+  EXPECT_EQ(single.node_log.await("up again"), "up again");
 }
 
-TEST(Links, The_end_of_a_peer_is_seen_without_waiting_for_the_silence_limit) {
+TEST(Links, A_closed_connection_is_detected_without_waiting_for_the_silence_limit) {
   for (const Over over : {Over::unix_sockets, Over::tcp}) {
-    Lonely lonely(over);
-    auto peer = std::make_unique<FakePeer>(lonely.address);
-    ASSERT_TRUE(peer->introduce(node_1()));
+    SingleNode single(over);
+    auto peer = std::make_unique<FakePeer>(single.address);
+    ASSERT_TRUE(peer->authenticate(node_1()));
     peer->send(frame_from("last words"));
     const auto start = std::chrono::steady_clock::now();
     peer.reset();
-    EXPECT_NE(lonely.diary.await("lost"), "");
+    EXPECT_NE(single.node_log.await("lost"), "");
     EXPECT_LT(std::chrono::steady_clock::now() - start, test::timed() ? 100ms : 10s);
-    EXPECT_EQ(lonely.diary.await("message"), "message of 10");
+    EXPECT_EQ(single.node_log.await("message"), "message of 10");
   }
 }
 
-TEST(Links, What_an_authenticated_peer_may_not_send_closes_the_link_with_a_sentence) {
+TEST(Links, An_invalid_frame_from_an_authenticated_peer_closes_the_link_with_a_reason) {
   std::string damaged = frame_from("body");
   damaged.back() = 'x';
   const std::pair<std::string, const char*> cases[] = {
@@ -218,46 +222,49 @@ TEST(Links, What_an_authenticated_peer_may_not_send_closes_the_link_with_a_sente
       {frame_from(std::string((1 << 20) + 1, 'x')).substr(0, kFrameHeaderBytes),
        "a frame of 1048577 bytes, allowed are 1048576"},
       {damaged, "checksum"}};
-  for (const auto& [bytes, sentence] : cases) {
-    Lonely lonely;
-    FakePeer peer(lonely.address);
-    ASSERT_TRUE(peer.introduce(node_1()));
+  for (const auto& [bytes, expected_reason] : cases) {
+    SingleNode single;
+    FakePeer peer(single.address);
+    ASSERT_TRUE(peer.authenticate(node_1()));
     peer.send(bytes);
-    EXPECT_NE(lonely.diary.await("lost").find(sentence), std::string::npos) << sentence;
+    EXPECT_NE(single.node_log.await("lost").find(expected_reason), std::string::npos)
+        << expected_reason;
     EXPECT_TRUE(peer.closed());
   }
 }
 
-TEST(Links, A_stranger_is_refused_with_a_sentence_on_both_sides) {
-  Lonely lonely;
-  const std::string own = std::to_string(kWireVersion);
-  const auto refused = [&](Identity identity, const std::string& mine, const std::string& theirs) {
-    FakePeer peer(lonely.address);
-    EXPECT_FALSE(peer.introduce(identity));
-    EXPECT_NE(peer.why.find(theirs), std::string::npos) << peer.why;
-    EXPECT_NE(lonely.diary.await(mine), "") << mine;
+TEST(Links, A_wrong_version_job_or_secret_is_refused_with_a_reason_on_both_sides) {
+  SingleNode single;
+  const std::string own_version = std::to_string(kWireVersion);
+  const auto expect_refused = [&](Identity identity, const std::string& node_error,
+                                  const std::string& peer_error) {
+    FakePeer peer(single.address);
+    EXPECT_FALSE(peer.authenticate(identity));
+    EXPECT_NE(peer.why.find(peer_error), std::string::npos) << peer.why;
+    EXPECT_NE(single.node_log.await(node_error), "") << node_error;
     EXPECT_TRUE(peer.closed());
   };
   Identity other = node_1();
   other.version = 99;
-  refused(other, "speaks wire version 99, this node speaks " + own, "speaks wire version " + own);
+  expect_refused(other, "speaks wire version 99, this node speaks " + own_version,
+                 "speaks wire version " + own_version);
   other = node_1();
   other.job = "another";
-  refused(other, "another job", "another job");
+  expect_refused(other, "another job", "another job");
   other = node_1();
   other.secret = "guess";
-  refused(other, "different secrets", "different secrets");
-  EXPECT_EQ(lonely.node->stats().messages_received, 0u);
+  expect_refused(other, "different secrets", "different secrets");
+  EXPECT_EQ(single.node->stats().messages_received, 0u);
 }
 
-TEST(Links, Garbage_on_the_port_costs_neither_memory_nor_the_peer) {
-  Lonely lonely(Over::tcp);
-  FakePeer peer(lonely.address);
-  ASSERT_TRUE(peer.introduce(node_1()));
+TEST(Links, Garbage_connections_neither_exhaust_memory_nor_break_an_existing_link) {
+  SingleNode single(Over::tcp);
+  FakePeer peer(single.address);
+  ASSERT_TRUE(peer.authenticate(node_1()));
   Random random(3);
   const size_t before = resident_bytes();
   for (int i = 0; i < 1000; ++i) {
-    FakePeer stranger(lonely.address);
+    FakePeer stranger(single.address);
     std::string noise(random.below(3000), ' ');
     for (char& c : noise) c = static_cast<char>(random());
     if (random.chance(0.3)) {  // starts like a real hello
@@ -267,64 +274,65 @@ TEST(Links, Garbage_on_the_port_costs_neither_memory_nor_the_peer) {
     stranger.send(noise);
   }
   peer.send(frame_from("still here"));
-  EXPECT_EQ(lonely.diary.await("message"), "message of 10");
+  EXPECT_EQ(single.node_log.await("message"), "message of 10");
   EXPECT_LT(resident_bytes(), before + (16 << 20));
 }
 
-TEST(Links, Silent_strangers_are_few_and_do_not_stay) {
-  Lonely lonely(Over::unix_sockets, [](NodeOptions& o) { o.max_strangers = 8; });
+TEST(Links, Idle_strangers_are_disconnected_and_a_peer_can_still_connect) {
+  SingleNode single(Over::unix_sockets, [](NodeOptions& o) { o.max_strangers = 8; });
   std::vector<FakePeer> strangers;
-  for (int i = 0; i < 20; ++i) strangers.emplace_back(lonely.address);
+  for (int i = 0; i < 20; ++i) strangers.emplace_back(single.address);
   EXPECT_TRUE(strangers.front().closed());  // at once: too many strangers
   EXPECT_TRUE(strangers.back().closed());   // after hello_ms
-  EXPECT_NE(lonely.diary.await("no answer within 300 ms"), "");
-  FakePeer peer(lonely.address);
-  EXPECT_TRUE(peer.introduce(node_1()));
+  EXPECT_NE(single.node_log.await("no answer within 300 ms"), "");
+  FakePeer peer(single.address);
+  EXPECT_TRUE(peer.authenticate(node_1()));
 }
 
-TEST(Links, A_peer_that_is_not_there_is_lost_after_the_join_time_with_the_reason) {
-  Lonely lonely(Over::unix_sockets, {}, "unix:/tmp/hemiola-nobody");
-  const std::string why = lonely.diary.await("lost");
+TEST(Links, An_unreachable_peer_is_reported_lost_with_the_reason_after_the_join_timeout) {
+  SingleNode single(Over::unix_sockets, {}, "unix:/tmp/hemiola-nobody");
+  const std::string why = single.node_log.await("lost");
   EXPECT_NE(why.find("node 1 at unix:/tmp/hemiola-nobody"), std::string::npos) << why;
   EXPECT_NE(why.find("gave up after 400 ms (No such file or directory)"), std::string::npos);
 }
 
-TEST(Links, A_dialler_with_a_wrong_version_or_secret_is_told_at_once_and_does_not_try_again) {
-  for (const bool version : {true, false}) {
+TEST(Links, A_dialler_with_a_wrong_version_or_secret_fails_at_once_without_retrying) {
+  for (const bool wrong_version : {true, false}) {
     // Node 1 listens; node 0 dials it with something wrong.
     auto listener = Listener::open(toy_address(Over::unix_sockets, "other"));
     const std::string address = listener.address();
-    Diary diary;
+    NodeLog node_log;
     auto core = std::make_unique<NodeCore>(NodeId{1});
-    core->add(StateMachineId::cluster, std::make_unique<Recorder>(diary, ""));
+    core->add(StateMachineId::cluster, std::make_unique<Recorder>(node_log, ""));
     NodeOptions options{.self = NodeId{1}, .nodes = 2, .job = "toy", .secret = "shared"};
-    options.log = [&](Level, std::string_view text) { diary.write(std::string(text)); };
+    options.log = [&](Level, std::string_view text) { node_log.write(std::string(text)); };
     Node other(options, std::move(listener), std::move(core), [](WorkerPort&) {});
     std::thread thread([&] { other.run(); });
     {
       const auto start = std::chrono::steady_clock::now();
-      Lonely lonely(
+      SingleNode single(
           Over::unix_sockets,
           [&](NodeOptions& o) {
             o.join_ms = 60'000;
-            version ? o.wire_version = 77 : (o.secret = "wrong", 0);
+            wrong_version ? o.wire_version = 77 : (o.secret = "wrong", 0);
           },
           address);
-      const std::string why = lonely.diary.await("lost");
+      const std::string why = single.node_log.await("lost");
       const std::string part =
-          version ? "speaks wire version " + std::to_string(kWireVersion) + ", this node speaks 77"
-                  : "different secrets";
+          wrong_version
+              ? "speaks wire version " + std::to_string(kWireVersion) + ", this node speaks 77"
+              : "different secrets";
       EXPECT_NE(why.find(part), std::string::npos) << why;
       EXPECT_LT(std::chrono::steady_clock::now() - start, test::timed() ? 5s : 30s);
     }
-    EXPECT_NE(diary.await(version ? "speaks wire version 77" : "different secrets"), "");
+    EXPECT_NE(node_log.await(wrong_version ? "speaks wire version 77" : "different secrets"), "");
     other.stop("test over");
     thread.join();
   }
 }
 
-// Sends to node 1 what its worker asks for, and completes the call at once.
-struct Flood : ToyCluster {
+// Sends 100 kB to node 1 for each call of its worker, and completes the call at once.
+struct FloodingCluster : ToyCluster {
   using ToyCluster::ToyCluster;
   void on(Event& event, Instant now, Outbox& out) override {
     if (std::holds_alternative<PeerUp>(event)) {
@@ -339,11 +347,12 @@ struct Flood : ToyCluster {
   }
 };
 
-TEST(Links, A_peer_that_never_reads_stops_the_workers_and_not_the_memory) {
+TEST(Links, A_peer_that_does_not_read_blocks_the_workers_and_the_backlog_stays_bounded) {
   auto listener = Listener::open(toy_address(Over::unix_sockets, "flood"));
   const std::string address = listener.address();
   auto core = std::make_unique<NodeCore>(NodeId{0});
-  core->add(StateMachineId::cluster, std::make_unique<Flood>(NodeId{0}, Toy{{"", ""}, 1}));
+  core->add(StateMachineId::cluster,
+            std::make_unique<FloodingCluster>(NodeId{0}, Toy{{"", ""}, 1}));
   std::atomic<int> calls{0};
   NodeOptions options{.self = NodeId{0}, .nodes = 2, .job = "toy", .secret = "shared"};
   options.high_water_bytes = 4 << 20;
@@ -358,7 +367,7 @@ TEST(Links, A_peer_that_never_reads_stops_the_workers_and_not_the_memory) {
   std::thread thread([&] { end = node.run(); });
   {
     FakePeer peer(address);
-    ASSERT_TRUE(peer.introduce(node_1()));
+    ASSERT_TRUE(peer.authenticate(node_1()));
     const auto wait_until = [deadline = std::chrono::steady_clock::now() + 60s](auto holds) {
       while (!holds() && std::chrono::steady_clock::now() < deadline) {
         std::this_thread::sleep_for(1ms);
@@ -366,15 +375,15 @@ TEST(Links, A_peer_that_never_reads_stops_the_workers_and_not_the_memory) {
     };
     wait_until([&] { return node.stats().backlog_bytes > options.high_water_bytes; });
     std::this_thread::sleep_for(300ms);  // the worker may still return from its last call
-    const int stuck = calls;
-    EXPECT_GT(stuck, 30);
+    const int calls_when_blocked = calls;
+    EXPECT_GT(calls_when_blocked, 30);
     std::this_thread::sleep_for(200ms);
-    EXPECT_EQ(calls, stuck);
+    EXPECT_EQ(calls, calls_when_blocked);
     EXPECT_LE(node.stats().backlog_bytes, options.high_water_bytes + 200'000);
-    std::vector<char> sink(8 << 20);  // makes room: the workers go on
+    std::vector<char> sink(8 << 20);  // reading this much lets the worker continue
     for (size_t have = 0; have < sink.size();) have += peer.read(sink.data(), sink.size() - have);
-    wait_until([&] { return calls > stuck; });
-    EXPECT_GT(calls, stuck);
+    wait_until([&] { return calls > calls_when_blocked; });
+    EXPECT_GT(calls, calls_when_blocked);
   }
   thread.join();
   EXPECT_NE(end.reason.find("node 1: "), std::string::npos) << end.reason;
@@ -510,7 +519,7 @@ TEST(Links, All_peers_of_a_large_job_can_authenticate_at_once) {
   EXPECT_EQ(node.lines, std::vector<std::string>());
 }
 
-TEST(Links, A_refusal_shows_that_a_peer_has_ended_only_if_it_has_listened_before) {
+TEST(Links, A_refused_connection_means_a_lost_peer_only_if_the_peer_has_listened_before) {
   for (const Over over : {Over::unix_sockets, Over::tcp}) {
     const std::string address = Listener::open(toy_address(over, "ended")).address();
     for (const bool has_listened : {false, true}) {
@@ -524,7 +533,7 @@ TEST(Links, A_refusal_shows_that_a_peer_has_ended_only_if_it_has_listened_before
   }
 }
 
-TEST(Links, Model_data_that_trickle_in_stand_in_for_the_heartbeats_behind_them) {
+TEST(Links, Slowly_arriving_model_data_count_as_heartbeats) {
   Listener listener = Listener::open(toy_address(Over::unix_sockets, "trickle"));
   const std::string address = listener.address();
   SteppedLinks sender(0, Listener::none()), receiver(1, std::move(listener));
@@ -532,7 +541,7 @@ TEST(Links, Model_data_that_trickle_in_stand_in_for_the_heartbeats_behind_them) 
   sender.links.dial({NodeId{1}, address}, now);
   const Bytes frame = Bytes::copy_of(std::string(32 << 20, 'x'));
   sender.links.send(NodeId{1}, Kind::state_chunk, Generation{1}, frame);
-  EXPECT_EQ(sender.links.backlog(), 0u) << "not even while the link is being set up";
+  EXPECT_EQ(sender.links.backlog(), 0u) << "model data do not count, even before the link is up";
   for (int i = 0; i < 100 && !(sender.is_up && receiver.is_up); ++i) {
     sender.step(now);
     receiver.step(now);

@@ -8,9 +8,9 @@
 namespace hemiola::net {
 namespace {
 
-TEST(LoopLock, Only_one_thread_holds_it) {
+TEST(LoopLock, Only_one_thread_holds_the_lock_at_a_time) {
   LoopLock loop_lock;
-  int plain = 0;
+  int counter = 0;
   std::vector<std::thread> threads;
   for (int t = 0; t < 4; ++t) {
     threads.emplace_back([&, t] {
@@ -22,13 +22,13 @@ TEST(LoopLock, Only_one_thread_holds_it) {
           std::this_thread::yield();
           continue;
         }
-        ++plain;
+        ++counter;
         loop_lock.unlock();
       }
     });
   }
   for (auto& thread : threads) thread.join();
-  EXPECT_EQ(plain, 80'000);
+  EXPECT_EQ(counter, 80'000);
 }
 
 }  // namespace

@@ -23,7 +23,7 @@ Bytes pattern(size_t size, uint32_t seed) {
   return std::move(bytes).freeze();
 }
 
-bool same(const Bytes& a, const Bytes& b) {
+bool equal_bytes(const Bytes& a, const Bytes& b) {
   return a.size() == b.size() && std::equal(a.span().begin(), a.span().end(), b.span().begin());
 }
 
@@ -32,8 +32,8 @@ void finish(WorkerPort& port) {
   port.call(done);
 }
 
-// Sends bodies of all sizes to the next node and compares the echoes.
-void echo_much(WorkerPort& port, uint32_t nodes, int rounds) {
+// Sends bodies of various sizes to random nodes and checks the echoes.
+void echo_random_bodies(WorkerPort& port, uint32_t nodes, int rounds) {
   Random random(port.worker().value);
   for (int i = 0; i < rounds; ++i) {
     const size_t sizes[] = {0, 1, 60, 3000, 5000, 17000, 70000, 300000};
@@ -42,12 +42,12 @@ void echo_much(WorkerPort& port, uint32_t nodes, int rounds) {
     echo.copies = 1 + static_cast<uint32_t>(random.below(3));
     echo.body = pattern(sizes[random.below(8)] + random.below(40), static_cast<uint32_t>(i));
     port.call(echo);
-    ASSERT_TRUE(same(echo.answer, echo.body));
+    ASSERT_TRUE(equal_bytes(echo.answer, echo.body));
   }
   finish(port);
 }
 
-void expect_planned(const std::vector<JobOver>& ends) {
+void expect_graceful_shutdown(const std::vector<JobOver>& ends) {
   for (const JobOver& end : ends) {
     EXPECT_TRUE(end.ok) << end.reason;
     EXPECT_EQ(end.reason, "all done");
@@ -55,27 +55,27 @@ void expect_planned(const std::vector<JobOver>& ends) {
 }
 
 TEST(Node, Three_nodes_echo_over_unix_sockets) {
-  ToyNodes nodes(3, Over::unix_sockets, 2, [](WorkerPort& p) { echo_much(p, 3, 200); });
-  expect_planned(nodes.run());
+  ToyNodes nodes(3, Over::unix_sockets, 2, [](WorkerPort& p) { echo_random_bodies(p, 3, 200); });
+  expect_graceful_shutdown(nodes.run());
   EXPECT_GT(nodes[0].stats().bytes_sent, 100'000u);
   EXPECT_GT(nodes[0].stats().messages_sent, 100u);
 }
 
 TEST(Node, Three_nodes_echo_over_tcp) {
-  ToyNodes nodes(3, Over::tcp, 2, [](WorkerPort& p) { echo_much(p, 3, 200); });
-  expect_planned(nodes.run());
+  ToyNodes nodes(3, Over::tcp, 2, [](WorkerPort& p) { echo_random_bodies(p, 3, 200); });
+  expect_graceful_shutdown(nodes.run());
 }
 
 TEST(Node, Three_nodes_echo_encrypted) {
   ToyNodes nodes(
-      3, Over::tcp, 2, [](WorkerPort& p) { echo_much(p, 3, 200); },
+      3, Over::tcp, 2, [](WorkerPort& p) { echo_random_bodies(p, 3, 200); },
       [](NodeOptions& o) { o.tls.use = TlsSettings::Use::always; });
-  expect_planned(nodes.run());
+  expect_graceful_shutdown(nodes.run());
 }
 
-TEST(Node, One_node_alone_needs_no_peer) {
-  ToyNodes nodes(1, Over::unix_sockets, 3, [](WorkerPort& p) { echo_much(p, 1, 50); });
-  expect_planned(nodes.run());
+TEST(Node, A_single_node_runs_without_peers) {
+  ToyNodes nodes(1, Over::unix_sockets, 3, [](WorkerPort& p) { echo_random_bodies(p, 1, 50); });
+  expect_graceful_shutdown(nodes.run());
 }
 
 TEST(Node, Many_calls_may_be_under_way_at_once) {
@@ -89,32 +89,32 @@ TEST(Node, Many_calls_may_be_under_way_at_once) {
       }
       for (auto& echo : echoes) {
         port.wait(echo);
-        ASSERT_TRUE(same(echo.answer, echo.body));
+        ASSERT_TRUE(equal_bytes(echo.answer, echo.body));
       }
     }
     finish(port);
   });
-  expect_planned(nodes.run());
+  expect_graceful_shutdown(nodes.run());
 }
 
 TEST(Node, Two_nodes_that_dial_each_other_keep_one_link) {
   class BothDial : public ToyCluster {
    public:
-    BothDial(NodeId self, const Toy& toy, std::atomic<int>& ups)
+    BothDial(NodeId self, const Toy& toy, std::atomic<int>& peer_up_events)
         : ToyCluster(self, toy),
           peer_(1 - self.value),
           address_(toy.addresses[peer_.value]),
-          ups_(ups) {}
+          peer_up_events_(peer_up_events) {}
     void on(Event& event, Instant now, Outbox& out) override {
       if (std::holds_alternative<TimerFired>(event)) return out.dial(peer_, address_);
-      if (std::holds_alternative<PeerUp>(event)) ++ups_;
+      if (std::holds_alternative<PeerUp>(event)) ++peer_up_events_;
       ToyCluster::on(event, now, out);
     }
 
    private:
     NodeId peer_;
     std::string address_;
-    std::atomic<int>& ups_;
+    std::atomic<int>& peer_up_events_;
   };
   for (int round = 0; round < 30; ++round) {
     const Over over = round % 2 ? Over::tcp : Over::unix_sockets;
@@ -124,24 +124,25 @@ TEST(Node, Two_nodes_that_dial_each_other_keep_one_link) {
       listeners.push_back(Listener::open(toy_address(over, "both" + std::to_string(i))));
       toy.addresses.push_back(listeners.back().address());
     }
-    std::atomic<int> ups{0};
+    std::atomic<int> peer_up_events{0};
     std::vector<std::thread> threads;
     std::vector<JobOver> ends(2);
     for (uint32_t i = 0; i < 2; ++i) {
       threads.emplace_back([&, i] {
         auto core = std::make_unique<NodeCore>(NodeId{i});
-        core->add(StateMachineId::cluster, std::make_unique<BothDial>(NodeId{i}, toy, ups));
+        core->add(StateMachineId::cluster,
+                  std::make_unique<BothDial>(NodeId{i}, toy, peer_up_events));
         core->add(StateMachineId::table, std::make_unique<ToyEcho>());
         NodeOptions options{.self = NodeId{i}, .nodes = 2};
         if (round % 3 == 0) options.tls.use = TlsSettings::Use::always;
         Node node(options, std::move(listeners[i]), std::move(core),
-                  [](WorkerPort& p) { echo_much(p, 2, 5); });
+                  [](WorkerPort& p) { echo_random_bodies(p, 2, 5); });
         ends[i] = node.run();
       });
     }
     for (auto& thread : threads) thread.join();
-    expect_planned(ends);
-    EXPECT_EQ(ups, 2);
+    expect_graceful_shutdown(ends);
+    EXPECT_EQ(peer_up_events, 2);
   }
 }
 
@@ -174,19 +175,19 @@ TEST(Node, A_timer_that_is_set_in_the_event_that_changes_the_membership_fires) {
               port.call(call);
               finish(port);
             });
-  expect_planned({node.run()});
+  expect_graceful_shutdown({node.run()});
 }
 
-TEST(Node, A_peer_that_goes_is_named_at_once) {
-  std::atomic<bool> gone{false};
+TEST(Node, The_error_of_a_failed_peer_reaches_the_workers_of_the_other_node) {
+  std::atomic<bool> saw_job_end{false};
   ToyNodes nodes(2, Over::tcp, 1, [&](WorkerPort& port) {
     if (port.worker().value == 1) throw std::runtime_error("disk on fire");
-    ToyEcho::Echo never;
-    never.peer = NodeId{1};
+    ToyEcho::Echo echo;
+    echo.peer = NodeId{1};
     try {
-      for (;;) port.call(never);
+      for (;;) port.call(echo);
     } catch (const JobEnded& end) {
-      gone = true;
+      saw_job_end = true;
       EXPECT_NE(std::string(end.what()).find("node 1 left: worker 1 on node 1: disk on fire"),
                 std::string::npos)
           << end.what();
@@ -194,23 +195,23 @@ TEST(Node, A_peer_that_goes_is_named_at_once) {
     }
   });
   const auto& ends = nodes.run();
-  EXPECT_TRUE(gone);
+  EXPECT_TRUE(saw_job_end);
   EXPECT_FALSE(ends[0].ok);
   EXPECT_EQ(ends[1].reason, "worker 1 on node 1: disk on fire");
 }
 
 TEST(Node, Stop_releases_waiting_and_sleeping_workers) {
   for (const bool interrupt : {false, true}) {
-    std::atomic<int> at_work{0};
+    std::atomic<int> started_workers{0};
     ToyNodes nodes(1, Over::unix_sockets, 3, [&](WorkerPort& port) {
-      ++at_work;
+      ++started_workers;
       if (port.worker().value == 0) port.sleep(seconds(1000));
-      ToyCluster::Finish never;
+      ToyCluster::Finish never_completed;
       if (port.worker().value == 0) throw JobEnded("slept");
-      port.call(never);
+      port.call(never_completed);
     });
     nodes.start();
-    while (at_work < 3) std::this_thread::sleep_for(1ms);
+    while (started_workers < 3) std::this_thread::sleep_for(1ms);
     std::this_thread::sleep_for(20ms);
     interrupt ? nodes[0].interrupt() : nodes[0].stop("enough");
     const auto& ends = nodes.join();
@@ -219,8 +220,8 @@ TEST(Node, Stop_releases_waiting_and_sleeping_workers) {
   }
 }
 
-TEST(Node, A_node_that_waits_costs_no_processor_time) {
-  std::latch started(4), measured(1);  // starting and ending do cost time
+TEST(Node, An_idle_node_uses_almost_no_processor_time) {
+  std::latch started(4), measured(1);  // these exclude start-up and shutdown
   ToyNodes nodes(2, Over::unix_sockets, 2, [&](WorkerPort& port) {
     started.count_down();
     if (port.worker().value == 0) {
@@ -240,7 +241,7 @@ TEST(Node, A_node_that_waits_costs_no_processor_time) {
   const double used = static_cast<double>(after.tv_sec - before.tv_sec) +
                       1e-9 * static_cast<double>(after.tv_nsec - before.tv_nsec);
   EXPECT_LT(used, 0.01);
-  expect_planned(nodes.join());
+  expect_graceful_shutdown(nodes.join());
 }
 
 TEST(Node, Timers_fire_in_order_and_on_time) {
@@ -273,7 +274,7 @@ TEST(Node, Timers_fire_in_order_and_on_time) {
 }
 
 TEST(Node, A_failed_call_is_an_error_of_the_worker_and_not_of_the_job) {
-  struct Refusing : ToyCluster {
+  struct FailsFirstCall : ToyCluster {
     using ToyCluster::ToyCluster;
     void on(Event& event, Instant now, Outbox& out) override {
       auto* posted = std::get_if<CallPosted>(&event);
@@ -284,7 +285,7 @@ TEST(Node, A_failed_call_is_an_error_of_the_worker_and_not_of_the_job) {
   };
   Toy toy{{"unix:/unused"}, 1};
   auto core = std::make_unique<NodeCore>(NodeId{0});
-  core->add(StateMachineId::cluster, std::make_unique<Refusing>(NodeId{0}, toy));
+  core->add(StateMachineId::cluster, std::make_unique<FailsFirstCall>(NodeId{0}, toy));
   std::string error;
   Node node({.self = NodeId{0}}, Listener::open(toy_address(Over::unix_sockets, "refuse")),
             std::move(core), [&](WorkerPort& port) {
@@ -300,7 +301,7 @@ TEST(Node, A_failed_call_is_an_error_of_the_worker_and_not_of_the_job) {
   EXPECT_EQ(error, "no such table");
 }
 
-TEST(Node, A_message_larger_than_a_frame_may_be_ends_the_job_with_both_numbers) {
+TEST(Node, An_oversized_message_ends_the_job_with_an_error_that_names_size_and_limit) {
   ToyNodes nodes(
       2, Over::unix_sockets, 1,
       [](WorkerPort& port) {

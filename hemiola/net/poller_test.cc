@@ -12,8 +12,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
-struct Ends {
-  Ends() {
+struct ConnectedSockets {
+  ConnectedSockets() {
     int fds[2];
     EXPECT_EQ(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, fds), 0);
     near = Fd(fds[0]);
@@ -23,21 +23,21 @@ struct Ends {
   Fd near, far;
 };
 
-TEST(Poller, An_event_is_told_once_inside_and_again_when_there_is_more) {
+TEST(Poller, A_socket_is_reported_once_and_again_only_when_more_data_arrives) {
   Poller poller;
-  Ends ends;
+  ConnectedSockets sockets;
   std::array<epoll_event, 4> events;
-  poller.add(ends.near.get(), 7, EPOLLIN);
+  poller.add(sockets.near.get(), 7, EPOLLIN);
   EXPECT_EQ(poller.wait(events, 0), 0u);
-  ends.write();
+  sockets.write();
   ASSERT_EQ(poller.wait(events, 1000), 1u);
   EXPECT_EQ(events[0].data.u64, 7u);
   EXPECT_EQ(poller.wait(events, 0), 0u);
-  ends.write();
+  sockets.write();
   EXPECT_EQ(poller.wait(events, 0), 1u);
 }
 
-TEST(Poller, A_timer_comes_at_its_time_and_a_new_time_replaces_the_old) {
+TEST(Poller, The_timer_fires_at_its_time_and_a_new_time_replaces_the_old) {
   Poller poller;
   std::array<epoll_event, 4> events;
   const Instant start = poller.now();
@@ -50,17 +50,17 @@ TEST(Poller, A_timer_comes_at_its_time_and_a_new_time_replaces_the_old) {
   EXPECT_EQ(poller.wait(events, 1000), 1u);
 }
 
-TEST(Poller, Behind_a_closed_gate_nothing_is_seen_until_it_opens) {
+TEST(Poller, An_event_does_not_wake_the_loop_until_the_gate_opens) {
   Poller poller;
-  Ends ends;
-  poller.add(ends.near.get(), 7, EPOLLIN);
+  ConnectedSockets sockets;
+  poller.add(sockets.near.get(), 7, EPOLLIN);
   std::atomic<bool> woken{false};
   poller.open_gate(false);
   std::thread loop([&] {
     poller.wait_at_gate(-1);
     woken = true;
   });
-  ends.write();
+  sockets.write();
   std::this_thread::sleep_for(30ms);
   EXPECT_FALSE(woken);
   poller.open_gate(true);
@@ -69,7 +69,7 @@ TEST(Poller, Behind_a_closed_gate_nothing_is_seen_until_it_opens) {
   EXPECT_EQ(poller.wait(events, 0), 1u);
 }
 
-TEST(Poller, Kicks_reach_the_loop_at_the_gate_and_the_driver_inside) {
+TEST(Poller, A_kick_wakes_the_loop_at_a_closed_gate_or_the_driver_in_wait) {
   Poller poller;
   poller.open_gate(false);
   std::thread loop([&] { poller.wait_at_gate(-1); });

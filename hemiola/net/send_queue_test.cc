@@ -34,7 +34,7 @@ TEST(SendQueue, Small_messages_become_one_part_and_large_ones_are_not_copied) {
   EXPECT_EQ(parts[1].iov_base, large.data());
 }
 
-TEST(SendQueue, What_comes_out_is_what_went_in_whatever_the_socket_takes) {
+TEST(SendQueue, The_byte_stream_is_preserved_when_the_socket_accepts_only_parts_of_it) {
   Random random(1);
   SendQueue queue;
   std::string in, out;

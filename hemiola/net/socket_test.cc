@@ -13,7 +13,7 @@ std::string path(const char* name) {
   return "/tmp/hemiola-socket-" + std::to_string(::getpid()) + name;
 }
 
-std::string refusal(const std::string& address) {
+std::string listen_error(const std::string& address) {
   try {
     Listener::open(address);
   } catch (const Error& error) {
@@ -22,7 +22,7 @@ std::string refusal(const std::string& address) {
   return "";
 }
 
-TEST(Listener, An_ephemeral_port_is_known_before_anything_runs) {
+TEST(Listener, An_ephemeral_port_is_known_as_soon_as_the_listener_is_open) {
   const Listener listener = Listener::open("tcp:127.0.0.1:0");
   EXPECT_NE(Address::parse(listener.address()).port, 0);
   EXPECT_TRUE(start_connect(resolve(Address::parse(listener.address()))[0]));
@@ -30,16 +30,16 @@ TEST(Listener, An_ephemeral_port_is_known_before_anything_runs) {
 
 TEST(Listener, An_address_in_use_is_a_clear_error) {
   const Listener tcp = Listener::open("tcp:127.0.0.1:0");
-  EXPECT_NE(refusal(tcp.address()).find("in use by another program"), std::string::npos);
+  EXPECT_NE(listen_error(tcp.address()).find("in use by another program"), std::string::npos);
   const Listener local = Listener::open("unix:" + path("a"));
-  EXPECT_NE(refusal(local.address()).find("in use by another program"), std::string::npos);
+  EXPECT_NE(listen_error(local.address()).find("in use by another program"), std::string::npos);
 }
 
 TEST(Listener, A_socket_file_left_by_a_killed_process_is_taken_over_and_removed_at_the_end) {
   const SocketAddress at = resolve(Address::parse("unix:" + path("b")))[0];
   {
-    const Fd dead(::socket(AF_UNIX, SOCK_STREAM, 0));
-    ASSERT_EQ(::bind(dead.get(), at.get(), at.size), 0);
+    const Fd abandoned(::socket(AF_UNIX, SOCK_STREAM, 0));
+    ASSERT_EQ(::bind(abandoned.get(), at.get(), at.size), 0);
   }
   ASSERT_EQ(::access(path("b").c_str(), F_OK), 0);
   {
@@ -51,9 +51,9 @@ TEST(Listener, A_socket_file_left_by_a_killed_process_is_taken_over_and_removed_
   EXPECT_NE(::access(path("b").c_str(), F_OK), 0);
 }
 
-TEST(Listener, An_impossible_address_is_refused_with_the_reason_of_the_system) {
-  EXPECT_NE(refusal("unix:/no/such/directory/x").find("No such file"), std::string::npos);
-  EXPECT_NE(refusal("tcp:192.0.2.1:0").find("cannot listen on"), std::string::npos);
+TEST(Listener, An_unusable_address_is_rejected_with_the_reason) {
+  EXPECT_NE(listen_error("unix:/no/such/directory/x").find("No such file"), std::string::npos);
+  EXPECT_NE(listen_error("tcp:192.0.2.1:0").find("cannot listen on"), std::string::npos);
 }
 
 }  // namespace

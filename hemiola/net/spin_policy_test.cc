@@ -5,35 +5,35 @@
 namespace hemiola::net {
 namespace {
 
-// Counts how many of `waits` waits look first, if an answer comes at once or never.
-int looks(SpinPolicy& patience, int waits, bool answered) {
-  int tries = 0;
+// Counts how many of `waits` waits begin by spinning. `answered` is the outcome of every spin.
+int count_spins(SpinPolicy& policy, int waits, bool answered) {
+  int spins = 0;
   for (int i = 0; i < waits; ++i) {
-    if (!patience.should_spin()) continue;
-    ++tries;
-    patience.tried(answered);
+    if (!policy.should_spin()) continue;
+    ++spins;
+    policy.tried(answered);
   }
-  return tries;
+  return spins;
 }
 
-TEST(SpinPolicy, While_answers_come_soon_it_always_looks) {
-  SpinPolicy patience;
-  EXPECT_EQ(looks(patience, 1000, true), 1000);
+TEST(SpinPolicy, A_worker_always_spins_while_spinning_succeeds) {
+  SpinPolicy policy;
+  EXPECT_EQ(count_spins(policy, 1000, true), 1000);
 }
 
-TEST(SpinPolicy, Without_answers_it_looks_only_now_and_then) {
-  SpinPolicy patience;
-  EXPECT_LE(looks(patience, 1000, false), 40);
-  EXPECT_GE(looks(patience, 1000, false), 20);
+TEST(SpinPolicy, A_worker_spins_only_occasionally_while_spinning_fails) {
+  SpinPolicy policy;
+  EXPECT_LE(count_spins(policy, 1000, false), 40);
+  EXPECT_GE(count_spins(policy, 1000, false), 20);
 }
 
-TEST(SpinPolicy, One_answer_is_enough_to_look_again) {
-  SpinPolicy patience;
-  looks(patience, 1000, false);
-  while (!patience.should_spin()) {
+TEST(SpinPolicy, One_success_makes_a_worker_spin_at_every_wait_again) {
+  SpinPolicy policy;
+  count_spins(policy, 1000, false);
+  while (!policy.should_spin()) {
   }
-  patience.tried(true);
-  EXPECT_EQ(looks(patience, 100, true), 100);
+  policy.tried(true);
+  EXPECT_EQ(count_spins(policy, 100, true), 100);
 }
 
 }  // namespace

@@ -23,7 +23,7 @@ TEST_F(StopSignalsTest, The_signals_can_be_reclaimed_from_a_library) {
   EXPECT_EXIT(reclaim(), testing::ExitedWithCode(0), "^$");
 }
 
-TEST_F(StopSignalsTest, The_programs_own_handler_returns_afterwards) {
+TEST_F(StopSignalsTest, The_programs_own_signal_handler_is_restored_afterwards) {
   const auto after_job = [] {
     ::signal(SIGTERM, [](int) { ::_exit(7); });
     { const StopSignals signals; }

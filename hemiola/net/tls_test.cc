@@ -20,7 +20,7 @@ SessionKey key(uint8_t fill) {
   return key;
 }
 
-void carry(TlsSession& from, TlsSession& to) {
+void deliver_ciphertext(TlsSession& from, TlsSession& to) {
   while (!from.outgoing().empty()) {
     const auto space = to.incoming_space();
     const size_t n = std::min(space.size(), from.outgoing().size());
@@ -31,17 +31,18 @@ void carry(TlsSession& from, TlsSession& to) {
   }
 }
 
-bool agree(TlsSession& a, TlsSession& b) {
+bool complete_handshake(TlsSession& a, TlsSession& b) {
   for (int i = 0; i < 10 && !(a.ready() && b.ready()); ++i) {
     if (!a.ready() && a.shake() == Status::broken) return false;
-    carry(a, b);
+    deliver_ciphertext(a, b);
     if (!b.ready() && b.shake() == Status::broken) return false;
-    carry(b, a);
+    deliver_ciphertext(b, a);
   }
   return a.ready() && b.ready();
 }
 
-std::string pass(TlsSession& from, TlsSession& to, const std::string& text, std::string* cipher) {
+std::string send_plaintext(TlsSession& from, TlsSession& to, const std::string& text,
+                           std::string* cipher) {
   std::string out;
   for (size_t done = 0; done < text.size();) {
     size_t taken = 0;
@@ -50,7 +51,7 @@ std::string pass(TlsSession& from, TlsSession& to, const std::string& text, std:
     const auto wire = from.outgoing();
     if (cipher) cipher->append(reinterpret_cast<const char*>(wire.data()), wire.size());
     while (!from.outgoing().empty()) {
-      carry(from, to);
+      deliver_ciphertext(from, to);
       std::vector<std::byte> into(10'000);
       for (size_t given = 1; given > 0;) {
         to.read(into, given);
@@ -61,21 +62,21 @@ std::string pass(TlsSession& from, TlsSession& to, const std::string& text, std:
   return out;
 }
 
-TEST(Tls, With_the_same_key_text_passes_and_cannot_be_seen_on_the_way) {
+TEST(Tls, With_the_same_key_text_arrives_and_is_encrypted_in_transit) {
   const TlsContext context({});
   TlsSession a(context, true, key(1)), b(context, false, key(1));
-  ASSERT_TRUE(agree(a, b));
+  ASSERT_TRUE(complete_handshake(a, b));
   std::string cipher;
   const std::string text(300'000, 'x');
-  EXPECT_EQ(pass(a, b, text, &cipher), text);
-  EXPECT_EQ(pass(b, a, "and back", nullptr), "and back");
+  EXPECT_EQ(send_plaintext(a, b, text, &cipher), text);
+  EXPECT_EQ(send_plaintext(b, a, "and back", nullptr), "and back");
   EXPECT_EQ(cipher.find("xxxxxxxx"), std::string::npos);
 }
 
-TEST(Tls, With_different_keys_there_is_no_agreement) {
+TEST(Tls, With_different_keys_the_handshake_fails) {
   const TlsContext context({});
   TlsSession a(context, true, key(1)), b(context, false, key(2));
-  EXPECT_FALSE(agree(a, b));
+  EXPECT_FALSE(complete_handshake(a, b));
   EXPECT_NE((a.error() + b.error()).find("encryption failed"), std::string::npos);
 }
 
@@ -93,19 +94,19 @@ TEST(Tls, Certificates_work_only_with_the_same_authority) {
     return TlsSettings{TlsSettings::Use::always, at + ".pem", at + ".key", at + ".pem"};
   };
   const TlsSettings good = make("good"), bad = make("bad");
-  const TlsContext context(good), stranger(bad);
+  const TlsContext context(good), untrusted(bad);
   {
     TlsSession a(context, true, key(1)), b(context, false, key(1));
-    ASSERT_TRUE(agree(a, b));
-    EXPECT_EQ(pass(a, b, "hello", nullptr), "hello");
-    TlsSession c(stranger, true, key(1)), d(context, false, key(1));
-    EXPECT_FALSE(agree(c, d));
+    ASSERT_TRUE(complete_handshake(a, b));
+    EXPECT_EQ(send_plaintext(a, b, "hello", nullptr), "hello");
+    TlsSession c(untrusted, true, key(1)), d(context, false, key(1));
+    EXPECT_FALSE(complete_handshake(c, d));
   }
   std::filesystem::remove_all(dir);
 }
 
-TEST(Tls, Files_that_cannot_be_used_are_named) {
-  const auto refusal = [](TlsSettings settings) -> std::string {
+TEST(Tls, Missing_certificate_settings_and_files_are_named_in_the_error) {
+  const auto error_of = [](TlsSettings settings) -> std::string {
     try {
       TlsContext context(settings);
     } catch (const Error& error) {
@@ -113,8 +114,8 @@ TEST(Tls, Files_that_cannot_be_used_are_named) {
     }
     return "";
   };
-  EXPECT_EQ(refusal({.cert = "a"}), "encryption with certificates needs all of cert, key and ca");
-  EXPECT_NE(refusal({.cert = "/no.pem", .key = "/no.key", .ca = "/no.ca"}).find("/no.pem"),
+  EXPECT_EQ(error_of({.cert = "a"}), "encryption with certificates needs all of cert, key and ca");
+  EXPECT_NE(error_of({.cert = "/no.pem", .key = "/no.key", .ca = "/no.ca"}).find("/no.pem"),
             std::string::npos);
 }
 

@@ -1,4 +1,5 @@
-// The wording of a diagnosis. tests/runs/verdicts_test.cc plants each cause in a whole job.
+// Tests the diagnosis of hand-made records and its wording. tests/runs/verdicts_test.cc injects
+// each kind of bottleneck into a whole job.
 #include "hemiola/record/diagnosis.h"
 
 #include <gtest/gtest.h>
@@ -43,7 +44,7 @@ TEST(Diagnosis, Work_between_the_steps_is_not_blamed_on_the_machine) {
   EXPECT_EQ(first.node, 0u);
 }
 
-TEST(Diagnosis, A_failure_and_the_return_share_a_sentence) {
+TEST(Diagnosis, The_failure_and_the_rejoining_of_a_node_are_described_in_one_sentence) {
   RunRecord run = three_equal_nodes();
   run.processes[0].incidents = {{Incident::Kind::failed, 3, 1, 0.1},
                                 {Incident::Kind::left, 4, 2, 0.05},
@@ -55,7 +56,7 @@ TEST(Diagnosis, A_failure_and_the_return_share_a_sentence) {
                 "Node 2 left after 4 s; training paused for 50 ms."}));
 }
 
-TEST(Diagnosis, An_empty_record_accuses_nobody) {
+TEST(Diagnosis, An_empty_record_has_no_bottleneck) {
   EXPECT_EQ(diagnose({}).findings.at(0).cause, Bottleneck::none);
 }
 

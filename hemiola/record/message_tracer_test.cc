@@ -31,7 +31,7 @@ struct TracedNode {
   Call call{StateMachineId::cluster};
 };
 
-TEST(MessageTracer, A_cause_survives_other_nodes_and_different_clocks) {
+TEST(MessageTracer, A_cause_is_passed_on_between_nodes_with_different_clocks) {
   TracedNode late(1, 9'000'000), leader(0, 0), waiting(2, 77);
   waiting.handle(leader.handle(late.post(500), 510), 530);
   EXPECT_EQ(waiting.call.cause->node, NodeId{1});
@@ -41,18 +41,18 @@ TEST(MessageTracer, A_cause_survives_other_nodes_and_different_clocks) {
 }
 
 TEST(MessageTracer, A_node_that_was_suspended_is_the_cause) {
-  TracedNode asker(0, 0), owner(1, 5);
+  TracedNode requester(0, 0), owner(1, 5);
   owner.tracer.expect_timer(owner.local(120));
-  asker.handle(owner.handle(asker.post(100), 900), 901);
-  EXPECT_EQ(asker.call.cause->node, NodeId{1});
-  EXPECT_EQ(asker.call.cause->time, asker.local(900));
+  requester.handle(owner.handle(requester.post(100), 900), 901);
+  EXPECT_EQ(requester.call.cause->node, NodeId{1});
+  EXPECT_EQ(requester.call.cause->time, requester.local(900));
   EXPECT_EQ(owner.tracer.take_suspensions().size(), 1u);
 }
 
 TEST(MessageTracer, The_rate_of_a_link_leaves_out_latency_and_queueing) {
   TracedNode sender(1, 40), receiver(0, 0);
   receiver.handle(sender.post(1), 21);
-  constexpr size_t kBody = 10'000 - kFrameHeaderBytes;  // it takes 10 ms
+  constexpr size_t kBody = 10'000 - kFrameHeaderBytes;  // such a frame takes 10 ms to transfer
   for (int i = 1; i <= 5; ++i) receiver.handle(sender.post(100, kBody), 120 + 10 * i);
   ProcessRecord process;
   receiver.tracer.describe_links(process);

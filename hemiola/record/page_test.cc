@@ -37,7 +37,7 @@ Json data_in_page(const std::string& page) {
   return parse_json(page.substr(start, page.find('<', start) - start), "the page");
 }
 
-TEST(Page, It_has_its_opening_and_the_licence_of_its_charts) {
+TEST(Page, A_page_begins_with_its_marker_and_includes_the_licence_of_the_chart_library) {
   const std::string page = report_page({steady_run(3)});
   EXPECT_TRUE(page.starts_with(kPageOpening));
   EXPECT_NE(page_source("uplot/LICENSE").find("Permission is hereby granted"), page.npos);
@@ -58,7 +58,7 @@ TEST(Page, Only_a_live_page_may_connect_to_its_server) {
   EXPECT_EQ(data_in_page(live_page({})), parse_json(live_data({}), "the data"));
 }
 
-TEST(Page, A_running_run_without_a_process_was_killed) {
+TEST(Page, A_run_that_is_recorded_as_running_but_has_no_process_counts_as_killed) {
   ReportedRun run;
   EXPECT_EQ(state_of(run), "killed");
   run.is_alive = true;

@@ -15,20 +15,20 @@ WorkerUsage usage_of(Activity activity, double seconds) {
   return usage;
 }
 
-TEST(ProcessRecorder, A_year_takes_no_more_room_than_a_minute) {
+TEST(ProcessRecorder, The_record_of_a_year_is_hardly_larger_than_that_of_a_minute) {
   std::vector<size_t> sizes;
   for (const double length : {60.0, 3e7}) {
     ProcessRecorder recorder({});
     recorder.begin(0);
     constexpr int kMeasurements = 5000;
-    const double each = length / kMeasurements;
+    const double duration = length / kMeasurements;
     for (int i = 1; i <= kMeasurements; ++i) {
-      recorder.advance(i * each);
-      recorder.add({(i - 1) * each, i * each}, 0, usage_of(Activity::computing, each));
-      recorder.add_metric("loss", i * each, 1.0 / i);
-      recorder.add_metric("a new name " + std::to_string(i), i * each, 1);
+      recorder.advance(i * duration);
+      recorder.add({(i - 1) * duration, i * duration}, 0, usage_of(Activity::computing, duration));
+      recorder.add_metric("loss", i * duration, 1.0 / i);
+      recorder.add_metric("a new name " + std::to_string(i), i * duration, 1);
       recorder.add_incident(
-          {i == 1 ? Incident::Kind::failed : Incident::Kind::checkpoint, i * each});
+          {i == 1 ? Incident::Kind::failed : Incident::Kind::checkpoint, i * duration});
     }
     const ProcessRecord& process = recorder.process();
     EXPECT_NEAR(process.total()[Activity::computing], length, 1e-6 * length);
@@ -38,7 +38,7 @@ TEST(ProcessRecorder, A_year_takes_no_more_room_than_a_minute) {
   EXPECT_LT(sizes[1], 1.2 * static_cast<double>(sizes[0]));
 }
 
-TEST(ProcessRecorder, A_suspended_process_has_not_waited_for_anybody) {
+TEST(ProcessRecorder, Time_in_which_a_process_was_suspended_counts_as_stalled_not_as_waiting) {
   ProcessRecorder recorder({});
   recorder.begin(0);
   recorder.advance(4);

@@ -29,7 +29,7 @@ RunRecord record_with_every_field() {
           {process}};
 }
 
-TEST(RecordJson, What_is_read_back_gives_the_same_text) {
+TEST(RecordJson, A_record_survives_a_round_trip_through_json) {
   const std::string text = compact_text(to_json(record_with_every_field()));
   EXPECT_TRUE(text.starts_with(kRecordOpening));
   const RunRecord read = parse_record(text, "r");
@@ -42,7 +42,7 @@ TEST(RecordJson, What_is_read_back_gives_the_same_text) {
   EXPECT_NEAR(process.total().examples, 400, 0.1);
 }
 
-TEST(RecordJson, Any_number_may_be_replaced_without_harm) {
+TEST(RecordJson, A_record_with_any_number_corrupted_is_either_rejected_or_still_usable) {
   const std::string text = compact_text(to_json(record_with_every_field()));
   size_t refused = 0;
   for (size_t at = text.find("\":"); at != text.npos; at = text.find("\":", at + 1)) {
@@ -71,13 +71,13 @@ TEST(RecordJson, The_mean_of_huge_values_can_be_read_back) {
   EXPECT_EQ(read.processes[0].intervals.at(64).metrics.at("huge").value, 0);
 }
 
-TEST(RecordJson, Texts_cannot_command_a_terminal) {
+TEST(RecordJson, Terminal_control_characters_are_replaced_when_a_record_is_read) {
   RunRecord run = record_with_every_field();
   run.facts.scheme = "\x1b[2Jbsp\xc2\x9b";
   EXPECT_EQ(parse_record(compact_text(to_json(run)), "r").facts.scheme, "?[2Jbsp?");
 }
 
-TEST(RecordJson, A_small_file_cannot_claim_a_large_record) {
+TEST(RecordJson, A_small_file_that_would_expand_to_a_large_record_is_rejected) {
   std::string idle_workers = "{}";
   for (int w = 1; w < 1000; ++w) idle_workers += ",{}";
   const std::string text = R"({"hemiola_record":1,"run":{"state":"running"},"processes":[{)"

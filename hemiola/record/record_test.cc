@@ -7,7 +7,7 @@
 namespace hemiola::record {
 namespace {
 
-TEST(Record, Joining_intervals_keeps_the_sums) {
+TEST(Record, Coarsening_the_intervals_preserves_the_totals) {
   ProcessRecord process = computing_process(0, 0.3, 1.7);
   process.coarsen(0.5);
   EXPECT_EQ(process.first_interval, 0u);
@@ -23,7 +23,7 @@ TEST(Record, A_later_record_of_a_process_replaces_an_earlier_one_in_any_order) {
   EXPECT_EQ(run.seconds(), 5);
 }
 
-TEST(Record, A_node_that_fails_again_and_again_takes_bounded_room_and_loses_nothing) {
+TEST(Record, A_node_that_fails_repeatedly_has_a_bounded_record_with_correct_totals) {
   RunRecord run;
   for (int repetition = 0; repetition < 2; ++repetition) {
     for (int i = 0; i < 500; ++i) run.merge(computing_process(3, 10 * i, 10 * i + 8));

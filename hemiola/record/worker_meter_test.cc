@@ -26,7 +26,7 @@ struct MeterUnderTest : WorkerMeter {
 // The order is: computing, evaluating, communicating, waiting, stalled, saving, paused.
 using Milliseconds = std::vector<long>;
 
-TEST(WorkerMeter, A_call_waits_until_its_cause_and_communicates_after_it) {
+TEST(WorkerMeter, A_call_counts_as_waiting_before_its_cause_and_as_communicating_after_it) {
   MeterUnderTest meter;
   meter.begin_call(at_ms(10));
   EXPECT_EQ(meter.read_at(50), (Milliseconds{10, 0, 0, 40, 0, 0, 0}));
@@ -35,7 +35,7 @@ TEST(WorkerMeter, A_call_waits_until_its_cause_and_communicates_after_it) {
   EXPECT_NEAR(meter.sum.waited_for[4], 0.02, 1e-9);
 }
 
-TEST(WorkerMeter, An_aborted_call_is_a_pause_and_calls_while_saving_are_saving) {
+TEST(WorkerMeter, An_aborted_call_counts_as_paused_and_a_call_during_saving_counts_as_saving) {
   MeterUnderTest meter;
   meter.begin_call(at_ms(0));
   meter.read_at(5);
@@ -46,7 +46,7 @@ TEST(WorkerMeter, An_aborted_call_is_a_pause_and_calls_while_saving_are_saving) 
   EXPECT_EQ(meter.read_at(30), (Milliseconds{0, 0, 0, 0, 0, 20, 10}));
 }
 
-TEST(WorkerMeter, A_step_stalls_if_it_is_slow_for_its_examples) {
+TEST(WorkerMeter, A_step_counts_as_stalled_if_it_is_slow_for_its_number_of_examples) {
   MeterUnderTest meter;
   for (int step = 1; step <= 10; ++step) meter.end_step(10, at_ms(10 * step));
   meter.end_step(200, at_ms(300));
@@ -57,7 +57,7 @@ TEST(WorkerMeter, A_step_stalls_if_it_is_slow_for_its_examples) {
   EXPECT_NEAR(meter.last.step_times.seconds / meter.last.step_times.examples, 1e-3, 1e-9);
 }
 
-TEST(WorkerMeter, Work_before_a_collective_operation_is_no_stall) {
+TEST(WorkerMeter, Work_before_a_collective_operation_does_not_count_as_a_stall) {
   MeterUnderTest meter;
   for (int step = 1; step <= 10; ++step) meter.end_step(10, at_ms(10 * step));
   meter.begin_call(at_ms(900));
@@ -67,7 +67,7 @@ TEST(WorkerMeter, Work_before_a_collective_operation_is_no_stall) {
   EXPECT_EQ(meter.read_at(910), (Milliseconds{910, 0, 0, 0, 0, 0, 0}));
 }
 
-TEST(WorkerMeter, The_time_between_steps_is_the_optimizers) {
+TEST(WorkerMeter, The_time_between_steps_is_attributed_to_the_optimizer) {
   MeterUnderTest meter;
   for (int step = 0; step < 1000; ++step) {
     meter.begin_micro_batch(step > 0 ? 1 : 0, 4, at_ms(10 * step));
@@ -80,7 +80,7 @@ TEST(WorkerMeter, The_time_between_steps_is_the_optimizers) {
   EXPECT_LE(times.samples.size(), 64u);
 }
 
-TEST(WorkerMeter, One_row_stands_out_among_many) {
+TEST(WorkerMeter, The_row_that_blocks_longest_is_found_among_many_rows) {
   MeterUnderTest meter;
   for (uint64_t i = 0; i < 1000; ++i) {
     meter.add_blocking_row({TableId{0}, Key{i % 2 == 0 ? 7 : i + 100}, 1});

@@ -7,7 +7,8 @@
 namespace hemiola {
 namespace {
 
-// What the detector reports in 30 seconds in which the nodes wait for these shares of the time.
+// Returns the detector's reports over 30 seconds, in which node n waits for the fraction
+// `shares[n]` of the time.
 std::vector<double> reports_for(const std::vector<double>& shares) {
   CommunicationDetector detector;
   std::vector<double> reports;

@@ -15,11 +15,11 @@
 namespace hemiola {
 namespace {
 
-// A file in memory.
-class Screen {
+// An in-memory file whose contents a test can read.
+class CapturedOutput {
  public:
-  Screen() : file_(open_memstream(&text_, &size_)) {}
-  ~Screen() {
+  CapturedOutput() : file_(open_memstream(&text_, &size_)) {}
+  ~CapturedOutput() {
     std::fclose(file_);
     std::free(text_);
   }
@@ -35,16 +35,16 @@ class Screen {
   std::FILE* file_;
 };
 
-TEST(EventStream, On_a_terminal_the_live_line_is_drawn_over) {
-  Screen screen;
-  EventStream events({.terminal = true, .out = screen.file()});
+TEST(EventStream, On_a_terminal_the_live_line_is_erased_before_other_text) {
+  CapturedOutput out;
+  EventStream events({.terminal = true, .out = out.file()});
   EXPECT_TRUE(events.wants_progress());
   events.emit(Progress{});
   events.text("done\n");
-  EXPECT_TRUE(screen.text().ends_with("\x1b[K\r\x1b[Kdone\n")) << screen.text();
+  EXPECT_TRUE(out.text().ends_with("\x1b[K\r\x1b[Kdone\n")) << out.text();
 }
 
-TEST(EventStream, Progress_is_not_wanted_again_at_once) {
+TEST(EventStream, Progress_events_are_rate_limited) {
   EventStream events({.quiet = true}, [](const RunEvent&) {});
   const auto start = std::chrono::steady_clock::now();
   events.emit(Progress{});
@@ -53,46 +53,46 @@ TEST(EventStream, Progress_is_not_wanted_again_at_once) {
               std::chrono::steady_clock::now() - start >= std::chrono::milliseconds(200));
 }
 
-TEST(EventStream, Elsewhere_there_is_no_live_line_and_no_escape) {
-  Screen screen;
-  EventStream events({.out = screen.file()});
+TEST(EventStream, Without_a_terminal_there_is_no_live_line_and_no_escape_sequence) {
+  CapturedOutput out;
+  EventStream events({.out = out.file()});
   EXPECT_FALSE(events.wants_progress());
   const ScopedActivity loading(events, ActivityStarted::Kind::loading, 0);
   events.emit(Progress{});
   events.emit(EpochFinished{{1, 1, 1, 1, 1, {}}, 1});
-  EXPECT_EQ(screen.text(), "epoch 1/1  loss 1  1 s  1 samples/s\n");
+  EXPECT_EQ(out.text(), "epoch 1/1  loss 1  1 s  1 samples/s\n");
 }
 
 TEST(EventStream, Quiet_prints_only_warnings_and_failures) {
-  Screen screen, log;
-  EventStream events({.quiet = true, .terminal = true, .out = screen.file(), .log = log.file()});
+  CapturedOutput out, log;
+  EventStream events({.quiet = true, .terminal = true, .out = out.file(), .log = log.file()});
   EXPECT_FALSE(events.wants_progress());
   events.text("settings\n");
   events.emit(run_finished({}, "runs/x"));
   events.log(Level::info, "a detail");
   events.log(Level::warning, "a warning");
   events.emit(RunFailed{ErrorCode::diverged, "a failure"});
-  EXPECT_EQ(screen.text(), "");
+  EXPECT_EQ(out.text(), "");
   EXPECT_EQ(log.text(), "hemiola: a warning\nhemiola: a failure\n");
 }
 
-TEST(EventStream, With_json_the_standard_output_has_the_summary_alone) {
-  Screen screen, log;
-  EventStream events({.json = true, .out = screen.file(), .log = log.file()});
+TEST(EventStream, With_json_the_standard_output_has_only_the_summary) {
+  CapturedOutput out, log;
+  EventStream events({.json = true, .out = out.file(), .log = log.file()});
   events.emit(ModelSaved{"runs/x/model", 2000});
   events.emit(run_finished(summary_for_test(), "runs/x"));
-  EXPECT_EQ(screen.text(), to_json(summary_for_test()));
+  EXPECT_EQ(out.text(), to_json(summary_for_test()));
   EXPECT_TRUE(log.text().starts_with("result:")) << log.text();
   EXPECT_NE(log.text().find("summary.json\nmodel:   runs/x/model"), std::string::npos);
 }
 
 TEST(EventStream, An_activity_on_a_terminal_ends_with_the_run) {
-  Screen screen;
-  EventStream events({.terminal = true, .out = screen.file(), .log = screen.file()});
+  CapturedOutput out;
+  EventStream events({.terminal = true, .out = out.file(), .log = out.file()});
   events.emit(ActivityStarted{ActivityStarted::Kind::loading, 0});
   events.emit(ActivityStarted{ActivityStarted::Kind::saving, 10});
   events.emit(RunFailed{ErrorCode::disk_full, "full"});
-  EXPECT_TRUE(screen.text().ends_with("hemiola: full\n")) << screen.text();
+  EXPECT_TRUE(out.text().ends_with("hemiola: full\n")) << out.text();
 }
 
 TEST(EventStream, A_listener_gets_the_events_that_are_not_printed_and_may_emit) {
@@ -113,7 +113,7 @@ TEST(EventStream, A_listener_gets_the_events_that_are_not_printed_and_may_emit) 
 
 TEST(EventFile, Several_streams_append_whole_lines_of_json) {
   const test::TempFolder folder;
-  Screen log;
+  CapturedOutput log;
   const Output output{.quiet = true, .events_file = folder.path("events"), .log = log.file()};
   EventStream first(output), second(output);
   first.emit(RunStarted{"runs/x", "", 2, 4, "bsp"});
@@ -148,7 +148,7 @@ TEST(EventFile, A_failure_has_the_name_of_its_code) {
             "{\"event\":\"run_failed\",\"code\":\"disk_full\",\"text\":\"no room\"}\n");
 }
 
-TEST(EventFile, A_reader_that_goes_away_does_not_end_the_process) {
+TEST(EventFile, A_reader_that_closes_the_pipe_does_not_kill_the_process) {
   const test::TempFolder folder;
   const std::string fifo = folder.path("fifo");
   ASSERT_EQ(::mkfifo(fifo.c_str(), 0600), 0);

@@ -11,13 +11,13 @@
 namespace hemiola {
 namespace {
 
-// Removes blanks and line ends, so that a test can look for parts.
-std::string squeezed(std::string text) {
+// Lets a test search for a fragment of JSON regardless of its formatting.
+std::string without_whitespace(std::string text) {
   std::erase_if(text, [](char c) { return c == ' ' || c == '\n'; });
   return text;
 }
 
-TEST(JsonText, Every_key_of_the_format_is_there) {
+TEST(JsonText, The_summary_has_every_key_of_the_format) {
   const std::string json = to_json(summary_for_test());
   for (const char* key :
        {"job",     "model",      "sync",        "world",     "seed",    "nodes",     "workers",
@@ -27,7 +27,7 @@ TEST(JsonText, Every_key_of_the_format_is_there) {
         "epochs",  "epoch",      "loss",        "metrics",   "final"}) {
     EXPECT_NE(json.find("\"" + std::string(key) + "\":"), std::string::npos) << key;
   }
-  const std::string text = squeezed(json);
+  const std::string text = without_whitespace(json);
   EXPECT_NE(text.find("\"samples\":1234"), std::string::npos);
   EXPECT_NE(text.find("\"staleness\":{\"mean\":3.0,\"max\":3"), std::string::npos) << text;
 }
@@ -44,7 +44,7 @@ TEST(JsonText, Rows_are_reported_for_the_job_and_for_each_table) {
   }
 }
 
-TEST(JsonText, What_a_run_has_survived_is_reported_when_there_was_something) {
+TEST(JsonText, Survived_failures_are_reported_only_if_there_were_any) {
   Summary s = summary_for_test();
   EXPECT_EQ(to_json(s).find("survived"), std::string::npos);
   s.totals.history = {.changes = 2, .lost = 1, .left = 0, .joined = 1, .paused = 0.5};
@@ -57,30 +57,30 @@ TEST(JsonText, What_a_run_has_survived_is_reported_when_there_was_something) {
   EXPECT_EQ(numbers.at("survived/rows_lost"), 0);
 }
 
-TEST(JsonText, The_final_quality_is_the_last_that_was_measured) {
-  const std::string text = squeezed(to_json(summary_for_test()));
+TEST(JsonText, The_final_loss_and_metrics_are_the_last_that_were_evaluated) {
+  const std::string text = without_whitespace(to_json(summary_for_test()));
   EXPECT_NE(text.find("\"final\":{\"loss\":0.5,\"metrics\":{\"rmse\":0.25}}"), std::string::npos);
 }
 
 TEST(JsonText, A_run_without_an_epoch_still_gives_valid_json) {
-  const std::string text = squeezed(to_json(Summary{}));
+  const std::string text = without_whitespace(to_json(Summary{}));
   EXPECT_NE(text.find("\"final\":{\"loss\":null,\"metrics\":{}}"), std::string::npos);
 }
 
-TEST(JsonText, A_number_that_is_none_becomes_null) {
+TEST(JsonText, A_nan_is_written_as_null) {
   EpochRecord e;
   e.loss = std::numeric_limits<double>::quiet_NaN();
   EXPECT_NE(to_json_line(e).find("\"loss\":null"), std::string::npos);
 }
 
-TEST(JsonText, Numbers_are_found_again) {
+TEST(JsonText, Numbers_can_be_read_back_by_their_paths) {
   const auto numbers = numbers_in_json(to_json(summary_for_test()), "summary.json");
   EXPECT_EQ(numbers.at("samples"), 1234);
   EXPECT_EQ(numbers.at("rows/local"), 10);
   EXPECT_EQ(numbers.at("epochs/0/metrics/rmse"), 0.25);
 }
 
-TEST(JsonText, What_is_no_object_is_refused_with_its_name) {
+TEST(JsonText, Text_that_is_not_a_json_object_is_rejected) {
   for (const char* text : {"", "{", "[1]", "3"}) {
     EXPECT_THROW(numbers_in_json(text, "a.json"), Error) << text;
   }

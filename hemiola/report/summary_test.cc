@@ -22,7 +22,7 @@ std::string read(const std::string& path) {
   return text.str();
 }
 
-TEST(Summary, Files_appear_in_a_folder_that_is_made) {
+TEST(Summary, The_folder_is_created_and_gets_the_summary_and_the_metrics) {
   const test::TempFolder place;
   const std::string folder = place.path("run");
   MetricsFile metrics(folder);
@@ -34,40 +34,40 @@ TEST(Summary, Files_appear_in_a_folder_that_is_made) {
   EXPECT_EQ(std::distance(std::filesystem::directory_iterator(folder), {}), 2);
 }
 
-TEST(Summary, A_full_disk_costs_no_line_and_leaves_no_half_of_one) {
+TEST(Summary, A_full_disk_leaves_no_partial_line_and_the_line_is_written_later) {
   const test::TempFolder folder;
   const std::vector<EpochRecord> epochs = summary_for_test().epochs;
-  const std::string one = to_json_line(epochs[0]), path = folder.path("metrics.jsonl");
+  const std::string first_line = to_json_line(epochs[0]), path = folder.path("metrics.jsonl");
   rlimit before{};
   ASSERT_EQ(::getrlimit(RLIMIT_FSIZE, &before), 0);
   const auto handler = std::signal(SIGXFSZ, SIG_IGN);
   rlimit small = before;
-  small.rlim_cur = one.size() + 9;
+  small.rlim_cur = first_line.size() + 9;
   ASSERT_EQ(::setrlimit(RLIMIT_FSIZE, &small), 0);
   MetricsFile metrics(folder.path(""));
   EXPECT_EQ(metrics.add(epochs[0]), "");
   EXPECT_EQ(metrics.add(epochs[1]),
             "cannot write " + folder.path("") + "/metrics.jsonl: File too large");
-  EXPECT_EQ(read(path), one);
+  EXPECT_EQ(read(path), first_line);
   ::setrlimit(RLIMIT_FSIZE, &before);
   std::signal(SIGXFSZ, handler);
   EXPECT_EQ(metrics.add(epochs[0]), "");
-  EXPECT_EQ(read(path), one + to_json_line(epochs[1]) + one);
+  EXPECT_EQ(read(path), first_line + to_json_line(epochs[1]) + first_line);
 }
 
 TEST(Summary, A_new_leader_keeps_the_old_lines_until_it_writes_its_own) {
   const test::TempFolder folder;
   const std::vector<EpochRecord> epochs = summary_for_test().epochs;
-  const std::string one = to_json_line(epochs[0]), path = folder.path("metrics.jsonl");
+  const std::string first_line = to_json_line(epochs[0]), path = folder.path("metrics.jsonl");
   MetricsFile old_leader(folder.path(""));
   old_leader.add(epochs[0]);
   MetricsFile new_leader(folder.path(""));
   EXPECT_TRUE(old_leader.replaced());
   EXPECT_FALSE(new_leader.replaced());
   old_leader.add(epochs[0]);
-  EXPECT_EQ(read(path), one);
+  EXPECT_EQ(read(path), first_line);
   EXPECT_EQ(new_leader.add(epochs), "");
-  EXPECT_EQ(read(path), one + to_json_line(epochs[1]));
+  EXPECT_EQ(read(path), first_line + to_json_line(epochs[1]));
   const MetricsFile new_run(folder.path(""), false);
   EXPECT_EQ(read(path), "");
 }
@@ -81,7 +81,7 @@ TEST(Summary, A_folder_that_cannot_be_made_is_an_error_that_names_it) {
   }
 }
 
-TEST(WorkerTotals, What_was_under_an_earlier_membership_counts_but_not_for_whom_it_was_waited) {
+TEST(WorkerTotals, Earlier_generations_are_added_without_their_waiting_times_by_node) {
   WorkerTotals now, earlier;
   now.tables.tables.resize(1);
   earlier.tables.tables.resize(1);

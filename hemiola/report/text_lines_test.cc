@@ -10,7 +10,7 @@ TEST(TextLines, An_epoch_is_one_line) {
             "epoch 3/10  loss 0.25  rmse 0.8625  500 ms  2 M samples/s");
 }
 
-TEST(TextLines, The_live_line_tells_where_the_run_stands) {
+TEST(TextLines, The_live_line_shows_the_progress_of_the_run) {
   EXPECT_EQ(live_line({2, 10, 0.5, 0.3, 1.5e6, 4, 0.4, 12}),
             "epoch 2/10  50 %  loss 0.3  1.5 M samples/s  12 s left  4 nodes  staleness 0.4");
 }
@@ -30,7 +30,7 @@ TEST(TextLines, A_run_without_epochs_or_a_loss_mentions_neither) {
   EXPECT_EQ(epoch_line({.epoch = 3, .seconds = 2}, 0), "epoch 3  2 s");
 }
 
-TEST(TextLines, The_result_names_quality_and_the_summary) {
+TEST(TextLines, The_result_shows_the_metrics_and_the_path_of_the_summary) {
   Summary s;
   s.model = "mf";
   s.sync = "bsp";
@@ -44,7 +44,7 @@ TEST(TextLines, The_result_names_quality_and_the_summary) {
             "summary: runs/x/summary.json\n");
 }
 
-TEST(TextLines, The_result_of_several_nodes_says_where_the_rows_were) {
+TEST(TextLines, The_result_of_several_nodes_shows_the_locality_of_row_accesses) {
   Summary s;
   s.nodes = 2, s.workers = 2;
   s.totals.tables.tables.resize(2);
@@ -67,7 +67,7 @@ TEST(TextLines, The_result_of_several_nodes_says_where_the_rows_were) {
   EXPECT_EQ(result_lines(s, "x").find("rows:"), std::string::npos);
 }
 
-TEST(TextLines, The_result_of_a_run_that_lost_nodes_says_what_that_has_cost) {
+TEST(TextLines, The_result_of_a_run_that_lost_nodes_shows_the_cost_of_the_failures) {
   Summary s;
   s.nodes = 4, s.workers = 4;
   s.epochs.push_back({});

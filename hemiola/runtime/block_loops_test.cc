@@ -1,4 +1,4 @@
-// The zero-copy level: for_each_block() over a grid of two tables, evaluate() and hooks.
+// Tests the zero-copy API: for_each_block() over a grid of two tables, evaluate() and hooks.
 #include "hemiola/runtime/block_loops.h"
 
 #include <gtest/gtest.h>
@@ -19,7 +19,7 @@ TEST(BlockLoops, A_replica_that_differs_from_the_others_is_found) {
 // Block (i, j) adds 1 to the rows of partition i of the users and partition j of the items. The
 // second float of each row is its key, which shows whether a pointer leads to the right row.
 struct GridCounting {
-  static constexpr uint32_t kUsers = 43, kItems = 17, kDown = 8, kAcross = 5;
+  static constexpr uint32_t kUsers = 43, kItems = 17, kUserPartitions = 8, kItemPartitions = 5;
 
   static Table declare(Run& run, const std::string& name, uint32_t rows, uint32_t partitions) {
     std::vector<float> start(2 * rows);
@@ -28,30 +28,33 @@ struct GridCounting {
                      {.rows = rows, .dim = 2, .init = values(start), .partitions = partitions});
   }
 
-  static void count(const PartitionRows& rows, uint32_t partition, uint32_t of, uint32_t all) {
-    for (uint32_t key = partition; key < all; key += of) {
-      EXPECT_EQ(rows[key / of][1], key);
-      rows[key / of][0] += 1;
+  static void count(const PartitionRows& rows, uint32_t partition, uint32_t partitions,
+                    uint32_t table_rows) {
+    for (uint32_t key = partition; key < table_rows; key += partitions) {
+      EXPECT_EQ(rows[key / partitions][1], key);
+      rows[key / partitions][0] += 1;
     }
   }
 
   void operator()(Run& run) {
-    const Table users = declare(run, "users", kUsers, kDown);
-    const Table items = declare(run, "items", kItems, kAcross);
-    const BlockPlan plan = run.grid(users, items, std::vector<uint32_t>(kDown * kAcross, 10));
+    const Table users = declare(run, "users", kUsers, kUserPartitions);
+    const Table items = declare(run, "items", kItems, kItemPartitions);
+    const BlockPlan plan =
+        run.grid(users, items, std::vector<uint32_t>(kUserPartitions * kItemPartitions, 10));
     for (const int epoch : run.epochs(epochs)) {
       const Totals totals = run.for_each_block(plan, [&](Block& block) {
         EXPECT_EQ(block.work().epoch, static_cast<uint32_t>(epoch));
-        const PartitionRows down = block.partition(users), across = block.partition(items);
-        count(down, block.index() / kAcross, kDown, kUsers);
-        count(across, block.index() % kAcross, kAcross, kItems);
+        const PartitionRows user_partition = block.partition(users),
+                            item_partition = block.partition(items);
+        count(user_partition, block.index() / kItemPartitions, kUserPartitions, kUsers);
+        count(item_partition, block.index() % kItemPartitions, kItemPartitions, kItems);
         run.add(block.index());
         run.step();
       });
       EXPECT_EQ(totals.examples, 400);
       EXPECT_EQ(totals[0], 39 * 40 / 2);
       const Evaluation parts{
-          .parts = kDown,
+          .parts = kUserPartitions,
           .evaluate = [](uint32_t part, Parameters&, auto sums) { sums[0] += part; },
           .metrics =
               [](auto sums) {
@@ -71,8 +74,8 @@ struct GridCounting {
     return all;
   }
   void expect_exact() const {
-    EXPECT_EQ(user_rows, rows_with(epochs * kAcross, kUsers));
-    EXPECT_EQ(item_rows, rows_with(epochs * kDown, kItems));
+    EXPECT_EQ(user_rows, rows_with(epochs * kItemPartitions, kUsers));
+    EXPECT_EQ(item_rows, rows_with(epochs * kUserPartitions, kItems));
   }
 
   int epochs = 3;
@@ -100,15 +103,15 @@ TEST(BlockLoops, Each_block_of_a_grid_changes_its_two_partitions_once) {
   }
 }
 
-TEST(BlockLoops, No_block_of_a_grid_is_lost_with_a_node) {
+TEST(BlockLoops, No_block_of_a_grid_is_lost_when_a_node_fails) {
   for_each_kill({"rotate", "ssp(3)", "bsp"}, seeds_each(), 0.5, [](const Config& config) {
     GridCounting grid;
     EXPECT_EQ(simulate(config, std::ref(grid)).nodes_lost, 1u);
     ASSERT_EQ(grid.user_rows.size(), 2 * grid.kUsers);
     for (uint32_t key = 0; key < grid.kUsers; ++key)
-      EXPECT_GE(grid.user_rows[2 * key], 3 * grid.kAcross);
+      EXPECT_GE(grid.user_rows[2 * key], 3 * grid.kItemPartitions);
     for (uint32_t key = 0; key < grid.kItems; ++key)
-      EXPECT_GE(grid.item_rows[2 * key], 3 * grid.kDown);
+      EXPECT_GE(grid.item_rows[2 * key], 3 * grid.kUserPartitions);
   });
 }
 
@@ -122,8 +125,8 @@ TEST(BlockLoops, Both_tables_of_a_grid_are_saved_and_resumed_under_another_schem
       if (epoch == 1) run.checkpoint(), throw Error("enough");
     }};
     expect_error("enough", [&] { simulate(in_folder(folder, first), std::ref(grid)); });
-    EXPECT_EQ(saved_values(folder, "users"), grid.rows_with(grid.kAcross, grid.kUsers));
-    EXPECT_EQ(saved_values(folder, "items"), grid.rows_with(grid.kDown, grid.kItems));
+    EXPECT_EQ(saved_values(folder, "users"), grid.rows_with(grid.kItemPartitions, grid.kUsers));
+    EXPECT_EQ(saved_values(folder, "items"), grid.rows_with(grid.kUserPartitions, grid.kItems));
     grid.after_epoch = [](hemiola::Run& run, int epoch) {
       EXPECT_GE(epoch, 1);
       epoch == 1 ? run.checkpoint() : run.save();

@@ -17,7 +17,7 @@ GoodCheckpoint newest(const std::string& folder) {
   return *newest_good(folder, [](const std::string&) {});
 }
 
-TEST(CheckpointRestore, What_n_nodes_wrote_any_number_of_nodes_read) {
+TEST(CheckpointRestore, A_checkpoint_can_be_restored_on_any_number_of_nodes) {
   for (const uint32_t writers : {1U, 3U, 4U}) {
     const TempFolder folder;
     CheckpointedJob job(folder.path("c"), writers);
@@ -41,8 +41,9 @@ TEST(CheckpointRestore, What_n_nodes_wrote_any_number_of_nodes_read) {
   }
 }
 
-// A table with two copies, on one of several nodes.
-std::unique_ptr<TableSet> backed_up(uint32_t self, uint32_t nodes, const std::string& placement) {
+// Returns the part that node `self` holds of a table in which each row has one backup.
+std::unique_ptr<TableSet> table_with_backup(uint32_t self, uint32_t nodes,
+                                            const std::string& placement) {
   TableOptions options;
   options.spec.name = "t";
   options.spec.rows = 50;
@@ -53,8 +54,7 @@ std::unique_ptr<TableSet> backed_up(uint32_t self, uint32_t nodes, const std::st
                                     Place{NodeId{self}, nodes, 1});
 }
 
-TEST(CheckpointRestore,
-     Rows_that_had_moved_in_an_old_checkpoint_are_found_and_backups_hold_what_their_owners_do) {
+TEST(CheckpointRestore, Rows_are_restored_to_their_owners_and_backups_whichever_shard_holds_them) {
   const TempFolder folder;
   const std::string path = folder.path("c/ckpt-000001");
   std::filesystem::create_directories(path);
@@ -83,7 +83,7 @@ TEST(CheckpointRestore,
   for (const char* placement : {"static", "relocate", "replicate"}) {
     std::vector<int> copies(50);
     for (uint32_t n = 0; n < 3; ++n) {
-      const auto set = backed_up(n, 3, placement);
+      const auto set = table_with_backup(n, 3, placement);
       restore_tables(checkpoint, *set);
       for (const auto& [id, version, view] : set->partition_copies(TableId{0})) {
         for (uint32_t i = 0; i < view.rows; ++i) {
@@ -96,7 +96,8 @@ TEST(CheckpointRestore,
   }
 }
 
-// The optimizer's state is restored if the run gives the same bits as one that was not interrupted.
+// The resumed run must give exactly the same values as an uninterrupted one, which shows that the
+// optimizer's state was restored.
 TEST(CheckpointRestore, Tables_resume_with_their_optimizers_state_on_another_number_of_nodes) {
   for (const size_t rows : {0, 3000}) {
     SCOPED_TRACE(rows);
@@ -131,7 +132,7 @@ TEST(CheckpointRestore, Tables_resume_with_their_optimizers_state_on_another_num
   }
 }
 
-TEST(CheckpointRestore, A_saved_model_gives_only_its_values_to_another_optimizer) {
+TEST(CheckpointRestore, A_saved_model_restores_only_its_values_when_the_optimizer_differs) {
   const TempFolder folder;
   TestTable items = example_sparse_table(20);
   hemiola::save_model(folder.path("model"), {}, {items}, 2);
@@ -149,7 +150,7 @@ TEST(CheckpointRestore, A_saved_model_gives_only_its_values_to_another_optimizer
   EXPECT_EQ(rows, 20U);
 }
 
-TEST(CheckpointRestore, Another_optimizer_is_named) {
+TEST(CheckpointRestore, A_different_optimizer_is_named_in_the_error) {
   Manifest m;
   m.sequence = 1;
   m.tables = {{"items", 0, 2, 2, {}, {}, {}, "adam"}};
@@ -159,7 +160,7 @@ TEST(CheckpointRestore, Another_optimizer_is_named) {
             "RUN/model");
 }
 
-TEST(CheckpointRestore, A_row_that_is_there_twice_is_refused) {
+TEST(CheckpointRestore, A_checkpoint_with_a_duplicate_row_is_rejected) {
   const TempFolder folder;
   const std::vector<uint32_t> keys = {1, 1};
   const std::vector<float> rows = {0, 0};
@@ -176,15 +177,15 @@ TEST(CheckpointRestore, A_row_that_is_there_twice_is_refused) {
       std::string::npos);
 }
 
-TEST(CheckpointRestore, Other_data_are_told_when_they_are_read) {
+TEST(CheckpointRestore, Table_shapes_must_match_except_for_data_dependent_rows_and_warm_starts) {
   Manifest m;
   m.sequence = 1;
   m.tables = {{"users", 5, 4, 4, {}, {}, {}}};
-  const auto said = [&](uint32_t rows, uint32_t floats) {
+  const auto error_for_shape = [&](uint32_t rows, uint32_t floats) {
     return refusal_of([&] { require_fits(m, {{{{"users", rows, floats, 4, {}}, {}, {}}}}); });
   };
-  EXPECT_EQ(said(5, 8), "no error");
-  EXPECT_EQ(said(6, 8),
+  EXPECT_EQ(error_for_shape(5, 8), "no error");
+  EXPECT_EQ(error_for_shape(6, 8),
             "the checkpoint belongs to another model or other data: there "
             "table `users` has 5 rows of 4 + 4 floats, here "
             "table `users` has 6 rows of 4 + 4 floats");
@@ -197,7 +198,7 @@ TEST(CheckpointRestore, Other_data_are_told_when_they_are_read) {
   EXPECT_EQ(refusal_of([&] { require_fits(m, {{longer}}); }), "no error");
 }
 
-TEST(CheckpointRestore, What_is_taken_over_is_said_with_the_reason) {
+TEST(CheckpointRestore, The_resume_plan_says_how_much_is_restored_and_why) {
   const auto plan = [](const std::vector<std::string>& then, const std::vector<std::string>& now) {
     const EngineSettings writer = settings_of({.settings = then});
     Manifest manifest{
@@ -205,25 +206,26 @@ TEST(CheckpointRestore, What_is_taken_over_is_said_with_the_reason) {
     for (const auto& [key, value] : writer.values()) manifest.settings[key] = value;
     return resume_plan(manifest, settings_of({.settings = now}).config());
   };
-  const std::string all = "sync.scheme=allreduce";
+  const std::string allreduce = "sync.scheme=allreduce";
   EXPECT_EQ(plan({}, {}).text, "");
   EXPECT_EQ(plan({"cluster.nodes=4"}, {"cluster.nodes=3"}).text,
             "4 nodes wrote it, 3 nodes read it");
-  EXPECT_EQ(plan({all, "cluster.nodes=2"}, {all, "cluster.nodes=2"}).what, Resuming::all);
-  const ResumePlan fewer = plan({all, "cluster.nodes=4"}, {all, "cluster.nodes=3"});
+  EXPECT_EQ(plan({allreduce, "cluster.nodes=2"}, {allreduce, "cluster.nodes=2"}).what,
+            Resuming::all);
+  const ResumePlan fewer = plan({allreduce, "cluster.nodes=4"}, {allreduce, "cluster.nodes=3"});
   EXPECT_EQ(fewer.what, Resuming::model);
   EXPECT_EQ(
       fewer.text,
       "it has the replicas of 4 workers, now there are 3: every replica starts from their mean");
-  const ResumePlan spread =
-      plan({all, "cluster.nodes=2", "cluster.workers=2"}, {all, "cluster.nodes=4"});
-  EXPECT_EQ(spread.what, Resuming::replicas);
+  const ResumePlan same_workers =
+      plan({allreduce, "cluster.nodes=2", "cluster.workers=2"}, {allreduce, "cluster.nodes=4"});
+  EXPECT_EQ(same_workers.what, Resuming::replicas);
   const ResumePlan other =
-      plan({all, "cluster.nodes=2"}, {"sync.scheme=gossip", "cluster.nodes=2"});
+      plan({allreduce, "cluster.nodes=2"}, {"sync.scheme=gossip", "cluster.nodes=2"});
   EXPECT_EQ(other.what, Resuming::model);
   EXPECT_EQ(other.text, "sync.scheme has changed: every replica starts from the mean of all");
-  EXPECT_EQ(plan({"cluster.nodes=2"}, {all, "cluster.nodes=2"}).what, Resuming::model);
-  EXPECT_EQ(plan({all}, {}).what, Resuming::all);
+  EXPECT_EQ(plan({"cluster.nodes=2"}, {allreduce, "cluster.nodes=2"}).what, Resuming::model);
+  EXPECT_EQ(plan({allreduce}, {}).what, Resuming::all);
 }
 
 }  // namespace

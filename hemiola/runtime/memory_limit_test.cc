@@ -19,7 +19,7 @@ std::string error_with(const std::string& scheme, uint64_t memory) {
   return "";
 }
 
-TEST(MemoryLimit, A_model_whose_copies_do_not_fit_is_refused_with_the_scheme_that_spreads_it) {
+TEST(MemoryLimit, A_model_too_large_to_replicate_is_rejected_and_a_sharded_scheme_is_suggested) {
   constexpr uint64_t kMb = 1'000'000;
   EXPECT_EQ(error_with("merge", 100 * kMb), "");
   EXPECT_EQ(error_with("essp(3)", kMb), "");
@@ -32,13 +32,13 @@ TEST(MemoryLimit, A_model_whose_copies_do_not_fit_is_refused_with_the_scheme_tha
 
 TEST(MemoryLimit, The_machine_has_some_memory) { EXPECT_GT(memory_of_machine(), 50'000'000u); }
 
-TEST(MemoryLimit, The_advice_says_how_many_nodes_hold_the_tables) {
+TEST(MemoryLimit, The_advice_says_how_many_nodes_the_tables_need) {
   EXPECT_EQ((TableLoad{4'000'000'000, 2, 4, 1'600'000'000}.advice()),
             "they take 4 GB, so with sync.copies=2 the job needs at least 6 nodes; it has 4, each "
             "with room for 1.6 GB of rows");
 }
 
-TEST(MemoryWatch, A_node_is_short_when_others_take_the_memory_that_its_growing_rows_need) {
+TEST(MemoryWatch, A_node_runs_short_when_its_rows_grow_while_the_kernel_has_little_free_memory) {
   MemoryWatch watch(1000, [] { return MemoryWatch::Free{.bytes = 50, .limit = 1000}; });
   EXPECT_FALSE(watch.runs_short({300}, 1, {}));
   EXPECT_FALSE(watch.runs_short({300}, 1, {}));
@@ -72,7 +72,7 @@ Config with_memory(const test::TempFolder& folder, int nodes, int megabytes, int
                                          "sync.copies=" + std::to_string(copies)}});
 }
 
-// How often the rows of the saved table were pushed: the least and the most.
+// Returns the smallest and the largest number of pushes to a row of the saved table.
 std::pair<float, float> pushes_in(const test::TempFolder& folder) {
   const ModelReader model(folder.path("run"));
   std::vector<float> pushes(LargeTable::kRows);
@@ -87,7 +87,7 @@ TEST(MemoryLimit, A_dense_table_that_cannot_fit_is_refused_at_the_start) {
   EXPECT_FALSE(is_there(folder.path("run/checkpoints")));
 }
 
-TEST(MemoryLimit, A_table_that_outgrows_the_memory_ends_with_a_checkpoint_for_more_nodes) {
+TEST(MemoryLimit, A_job_whose_table_outgrows_the_memory_stops_and_can_resume_on_more_nodes) {
   const test::TempFolder folder;
   Config config = with_memory(folder, 2, 8, 1);
   std::vector<CheckpointSaved> saved;
@@ -105,7 +105,7 @@ TEST(MemoryLimit, A_table_that_outgrows_the_memory_ends_with_a_checkpoint_for_mo
   EXPECT_EQ(pushes_in(folder), std::pair(1.0F, 1.0F));
 }
 
-TEST(MemoryLimit, So_does_a_job_whose_nodes_cannot_take_over_the_share_of_a_lost_one) {
+TEST(MemoryLimit, A_job_without_room_for_the_rows_of_a_failed_node_stops_and_can_resume) {
   const test::TempFolder folder;
   Config config = with_memory(folder, 3, 16, 2);
   config.simulation.ns_per_example = 3e6;

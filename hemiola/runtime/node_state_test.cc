@@ -7,7 +7,7 @@
 namespace hemiola::runtime {
 namespace {
 
-class TellsMemberships : public StateMachine {
+class AnnouncesStoredMemberships : public StateMachine {
   void on(Event& event, Instant, Outbox& out) override {
     if (const auto* stored = std::get_if<MembershipStored>(&event))
       out.notify(MembershipChanged{stored->membership});
@@ -26,7 +26,7 @@ void expect_initial_rows(const std::string& placement,
   for (const uint32_t self : memberships.back()) {
     NodeState state(settings.config(), {&declared}, NodeId{self}, TableOptions{}.large_bytes, {});
     NodeCore core(NodeId{self});
-    core.add(StateMachineId::cluster, std::make_unique<TellsMemberships>());
+    core.add(StateMachineId::cluster, std::make_unique<AnnouncesStoredMemberships>());
     core.on_renew([&](const Membership& now) { state.renew(core, now, {}, {}); });
     Outbox out;
     for (const auto& nodes : memberships) {

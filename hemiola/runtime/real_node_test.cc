@@ -1,4 +1,4 @@
-// Jobs of one real node, which is this process.
+// Tests jobs that run outside the simulator, with this process as their only node.
 #include <gtest/gtest.h>
 #include <signal.h>
 
@@ -13,14 +13,14 @@ namespace {
 
 int open_files(std::string_view kind = "") {
   int count = 0;
-  std::error_code gone;
+  std::error_code ignored;
   for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd")) {
-    count += std::filesystem::read_symlink(entry, gone).string().starts_with(kind);
+    count += std::filesystem::read_symlink(entry, ignored).string().starts_with(kind);
   }
   return count;
 }
 
-TEST(RealNode, Jobs_follow_each_other_and_leave_nothing) {
+TEST(RealNode, Consecutive_jobs_leave_no_open_files_signal_handlers_or_output_behind) {
   net::StopSignals();  // its pipe is opened once, and stays for the life of the process
   const int files = open_files();
   testing::internal::CaptureStderr();
@@ -67,13 +67,13 @@ TEST(RealNode, A_stop_ends_the_job_with_a_checkpoint_and_a_cancel_without) {
   }
 }
 
-TEST(RealNode, Alone_it_has_no_socket) {
+TEST(RealNode, A_job_of_one_node_opens_no_socket) {
   const int before = open_files("socket");
   run(silent(),
       [&](hemiola::Run& worker) { worker.once([&] { EXPECT_EQ(open_files("socket"), before); }); });
 }
 
-TEST(RealNode, The_listener_hears_of_each_epoch_once) {
+TEST(RealNode, The_listener_receives_each_epoch_once) {
   std::vector<EpochFinished> epochs;
   Config config = silent({.workers = 3});
   collect(config, epochs);
@@ -106,7 +106,7 @@ TEST(RealNode, A_joined_run_has_results_only_after_finish) {
   EXPECT_EQ(open_files(), files);
 }
 
-TEST(RealNode, Join_refuses_what_one_handle_cannot_do) {
+TEST(RealNode, Join_rejects_several_workers_and_several_nodes_without_a_launcher) {
   expect_error("hemiola::run()", [] { join(silent({.workers = 2})); });
   expect_error("no launcher", [] { join(silent({.nodes = 2})); });
 }

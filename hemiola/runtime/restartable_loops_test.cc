@@ -1,4 +1,5 @@
-// How a replacement process finds its place in epochs() and in loops with commit().
+// Tests that a replacement process continues at the right iteration of epochs() and of loops with
+// commit().
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -10,22 +11,24 @@
 namespace hemiola::runtime {
 namespace {
 
-// Follows the iterations of all workers. Each iteration has a collective operation.
+// Tracks the iterations that all workers begin. Each iteration has a collective operation.
 struct Iterations {
-  // `trail` is a hash of all results so far, which every worker must have alike.
-  void begin(int iteration, uint64_t trail, int& previous) {
-    EXPECT_EQ(trails.emplace(iteration, trail).first->second, trail) << "iteration " << iteration;
+  // `result_hash` covers all results so far, and must be the same on every worker.
+  void begin(int iteration, uint64_t result_hash, int& previous) {
+    EXPECT_EQ(result_hashes.emplace(iteration, result_hash).first->second, result_hash)
+        << "iteration " << iteration;
     // The others may be in the next iteration, whose restart point has not been recorded yet.
-    EXPECT_GE(iteration + 1, trails.rbegin()->first) << "an earlier iteration is replayed";
+    EXPECT_GE(iteration + 1, result_hashes.rbegin()->first) << "an earlier iteration is replayed";
     jumps += iteration > previous + 1;
     previous = iteration;
   }
 
-  std::map<int, uint64_t> trails;
-  int jumps = 0;
+  std::map<int, uint64_t> result_hashes;
+  int jumps = 0;  // how often a worker has skipped iterations
 };
 
-// Takes about 0.1 s in a job of with_a_kill(), and returns what only the job can know.
+// Takes about 0.1 s in a job of with_a_kill(). The result depends on which workers take part, so a
+// replacement process cannot compute it by itself.
 uint64_t compute_together(Run& run) {
   run.step(100 / run.workers());
   return static_cast<uint64_t>(run.sum(1.0 + run.id()));
@@ -36,26 +39,26 @@ TEST(RestartableLoops, A_replacement_continues_two_loops_of_epochs_from_register
   for_each_kill({"ssp(3)", "bsp", "allreduce"}, seeds_each(), 1, [&](const Config& config) {
     Iterations seen;
     simulate(config, [&](hemiola::Run& run) {
-      uint64_t trail = 0;
+      uint64_t result_hash = 0;
       std::string text;
       int previous = -1;
-      run.state("trail", trail);
+      run.state("trail", result_hash);
       run.state(
           "text", [&] { return text; }, [&](std::string_view saved) { text = saved; });
       const uint64_t before = compute_together(run);
       for (const int epoch : run.epochs(100)) {
-        seen.begin(epoch, mix(trail, before), previous);
-        trail = mix(trail, compute_together(run));
+        seen.begin(epoch, mix(result_hash, before), previous);
+        result_hash = mix(result_hash, compute_together(run));
         text += 'a';
         if (epoch == 5) break;
       }
       const uint64_t between = compute_together(run);
       for (const int epoch : run.epochs(12)) {
-        seen.begin(6 + epoch, mix(trail, before, between), previous);
-        trail = mix(trail, compute_together(run));
+        seen.begin(6 + epoch, mix(result_hash, before, between), previous);
+        result_hash = mix(result_hash, compute_together(run));
         text += 'b';
       }
-      seen.begin(18, mix(trail, compute_together(run)), previous);
+      seen.begin(18, mix(result_hash, compute_together(run)), previous);
       EXPECT_EQ(text, "aaaaaabbbbbbbbbbbb");
       EXPECT_EQ(run.history().size(), 18u);
     });
@@ -70,7 +73,7 @@ TEST(RestartableLoops, A_replacement_continues_a_loop_with_commit_and_the_epochs
     Iterations seen;
     simulate(config, [&](hemiola::Run& run) {
       struct {
-        uint64_t trail = 0;
+        uint64_t result_hash = 0;
         int64_t i = 0;
       } state;
       int previous = -1;
@@ -79,15 +82,16 @@ TEST(RestartableLoops, A_replacement_continues_a_loop_with_commit_and_the_epochs
       for (; state.i < 8; ++state.i) {
         run.commit();
         // A replacement always passes through the last iteration of such a loop.
-        if (state.i < 7) seen.begin(static_cast<int>(state.i), mix(state.trail, before), previous);
-        state.trail = mix(state.trail, compute_together(run));
+        if (state.i < 7)
+          seen.begin(static_cast<int>(state.i), mix(state.result_hash, before), previous);
+        state.result_hash = mix(state.result_hash, compute_together(run));
       }
       for (const int epoch : run.epochs(10)) {
-        seen.begin(7 + epoch, mix(state.trail, before), previous);
-        state.trail = mix(state.trail, compute_together(run));
+        seen.begin(7 + epoch, mix(state.result_hash, before), previous);
+        state.result_hash = mix(state.result_hash, compute_together(run));
       }
     });
-    EXPECT_EQ(seen.trails.size(), 17u);
+    EXPECT_EQ(seen.result_hashes.size(), 17u);
     jumps += seen.jumps;
   });
   EXPECT_GT(jumps, 0);
@@ -151,18 +155,19 @@ TEST(RestartableLoops, The_log_and_the_checkpoints_do_not_grow_with_the_iteratio
   EXPECT_LT(manifest_bytes(10'000), manifest_bytes(10) + 100);
 }
 
-TEST(RestartableLoops, Misuse_gets_a_sentence) {
-  const auto refused = [](const std::string& words,
-                          const std::function<void(hemiola::Run&)>& work) {
+TEST(RestartableLoops, Misuse_of_state_commit_and_epochs_is_rejected_with_an_explanation) {
+  const auto expect_rejected = [](const std::string& words,
+                                  const std::function<void(hemiola::Run&)>& work) {
     expect_error(words, [&] { simulate(silent({.nodes = 2}), work); });
   };
   int variable = 0;
-  refused("twice", [&](hemiola::Run& run) { run.state("a", variable), run.state("a", variable); });
-  refused("too late", [&](hemiola::Run& run) { run.commit(), run.state("a", variable); });
-  refused("nested", [](hemiola::Run& run) {
+  expect_rejected("twice",
+                  [&](hemiola::Run& run) { run.state("a", variable), run.state("a", variable); });
+  expect_rejected("too late", [&](hemiola::Run& run) { run.commit(), run.state("a", variable); });
+  expect_rejected("nested", [](hemiola::Run& run) {
     for (const int epoch : run.epochs(2)) run.epochs(epoch).begin();
   });
-  refused("commits itself", [](hemiola::Run& run) {
+  expect_rejected("commits itself", [](hemiola::Run& run) {
     for ([[maybe_unused]] const int epoch : run.epochs(2)) run.commit();
   });
 }

@@ -13,27 +13,27 @@ namespace {
 
 namespace fs = std::filesystem;
 
-TEST(RunChoice, A_node_that_joins_writes_where_it_is_told_unless_it_was_given_a_folder) {
+TEST(RunChoice, A_joining_node_adopts_the_folder_of_the_run_unless_it_was_given_its_own) {
   const EngineSettings settings = settings_of({});
   const EngineConfig& job = settings.config();
   Flags first;
   first.run_folder = "runs/a/7";
   first.run_id = "0a1b2c3d";
   first.resume = {"runs/a/7/checkpoints/ckpt-000002", 1, 8, 2, 3};
-  const std::string told = encode_run_identity(first);
+  const std::string identity = encode_run_identity(first);
   Flags flags;
-  EXPECT_TRUE(join_run(job, told, flags));
+  EXPECT_TRUE(join_run(job, identity, flags));
   EXPECT_EQ(flags.run_folder, "runs/a/7");
   EXPECT_EQ(flags.resume.path, "runs/a/7/checkpoints/ckpt-000002");
   EXPECT_EQ(flags.resume.planned_workers, 8U);
-  EXPECT_FALSE(join_run(job, told, flags));
+  EXPECT_FALSE(join_run(job, identity, flags));
   Flags own;
   own.run_folder = "mine";
   own.folder_is_explicit = true;
-  EXPECT_TRUE(join_run(job, told, own));
+  EXPECT_TRUE(join_run(job, identity, own));
   EXPECT_EQ(own.run_folder, "mine");
   EXPECT_EQ(own.resume.path, "mine/checkpoints/ckpt-000002");
-  EXPECT_THROW(join_run(job, told.substr(1), own), Error);
+  EXPECT_THROW(join_run(job, identity.substr(1), own), Error);
 }
 
 TEST(RunChoice, A_run_that_cannot_begin_is_refused_by_all_nodes_for_the_same_reason) {
@@ -47,13 +47,13 @@ TEST(RunChoice, A_run_that_cannot_begin_is_refused_by_all_nodes_for_the_same_rea
   }
 }
 
-// A folder to work in.
+// Runs each test with a temporary folder as the working directory.
 class BeginRun : public testing::Test {
  protected:
   BeginRun() : before_(fs::current_path()) { fs::current_path(folder_.path("")); }
   ~BeginRun() override { fs::current_path(before_); }
 
-  // The folder in which a run goes on or begins; it gets a result.
+  // Begins or resumes a run, writes a metrics file into its folder, and returns that folder.
   std::string begin(const std::optional<std::string>& resume = std::nullopt,
                     const std::string& out = "") {
     NodeSetup setup =
@@ -68,7 +68,7 @@ class BeginRun : public testing::Test {
   const fs::path before_;
 };
 
-TEST_F(BeginRun, A_run_has_a_number_or_the_folder_that_was_named) {
+TEST_F(BeginRun, A_new_run_gets_the_next_numbered_folder_or_the_folder_that_was_named) {
   EXPECT_EQ(begin(), "runs/a/1");
   EXPECT_EQ(begin(), "runs/a/2");
   EXPECT_EQ(begin(std::nullopt, "mine"), "mine");
@@ -77,7 +77,7 @@ TEST_F(BeginRun, A_run_has_a_number_or_the_folder_that_was_named) {
   EXPECT_FALSE(folder_.has("runs/a/3"));
 }
 
-TEST_F(BeginRun, Where_checkpoints_are_elsewhere_each_run_has_a_folder_there) {
+TEST_F(BeginRun, Each_run_gets_its_own_folder_under_checkpoint_dir) {
   NodeSetup one = setup_of({.name = "a", .settings = {"checkpoint.dir=all"}}), two = one;
   const RunFolder first = choose_run(one).value(), second = choose_run(two).value();
   link_checkpoints(one.engine(), one.flags);

@@ -1,4 +1,4 @@
-// Checkpoints, resuming and the saved model of a user's program.
+// Tests checkpoints, resuming and the saved model of a user program.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -10,9 +10,9 @@ namespace hemiola::runtime {
 namespace {
 
 TEST(RunFiles, A_resumed_run_does_not_repeat_the_pushes_before_its_checkpoint) {
-  for (const auto& [then, now] : {std::pair(1, 1), {3, 3}, {3, 2}, {1, 2}}) {
+  for (const auto& [nodes_before, nodes_after] : {std::pair(1, 1), {3, 3}, {3, 2}, {1, 2}}) {
     const test::TempFolder folder;
-    int fails_in = 5, first = -1;
+    int failing_iteration = 5, first = -1;
     const auto work = [&](hemiola::Run& run) {
       const Table table = run.table("t", {.rows = 3, .state_dim = 1});
       const auto push = [&](int key) {
@@ -26,14 +26,14 @@ TEST(RunFiles, A_resumed_run_does_not_repeat_the_pushes_before_its_checkpoint) {
         push(1);
         if (i % 4 == 0) run.checkpoint();
         push(2);
-        if (i == fails_in) run.barrier(), throw Error("enough");
+        if (i == failing_iteration) run.barrier(), throw Error("enough");
       }
       run.barrier();
       EXPECT_EQ(table.values(), (std::vector<float>{1, 2, 10, 20, 10, 20}));
     };
-    expect_error("enough", [&] { simulate(in_folder(folder, {.nodes = then}), work); });
-    fails_in = first = -1;
-    simulate(resuming(in_folder(folder, {.nodes = now})), work);
+    expect_error("enough", [&] { simulate(in_folder(folder, {.nodes = nodes_before}), work); });
+    failing_iteration = first = -1;
+    simulate(resuming(in_folder(folder, {.nodes = nodes_after})), work);
     EXPECT_EQ(first, 4);
     EXPECT_EQ(saved_values(folder, "t"), (std::vector<float>{1, 10, 10}));
   }
@@ -144,7 +144,7 @@ TEST(RunFiles, A_finished_run_resumes_with_more_equally_many_or_fewer_epochs) {
   EXPECT_EQ(std::ranges::count(folder.read("run/metrics.jsonl"), '\n'), 5);
 }
 
-// Stops a Counting job after so many steps. An epoch has 200.
+// Runs a Counting job and stops it after `steps` steps. An epoch has 200 steps.
 void stop_counting(Config config, int steps) {
   std::stop_source stop;
   std::vector<RunFinished> finished;
@@ -186,17 +186,17 @@ TEST(RunFiles, A_resumed_run_survives_a_failure) {
 }
 
 TEST(RunFiles, An_exact_table_resumes_on_another_number_of_nodes) {
-  for (const auto& [then, now] : {std::pair(1, 3), {3, 1}, {3, 2}, {2, 4}}) {
-    SCOPED_TRACE(testing::Message() << then << " nodes, then " << now);
+  for (const auto& [nodes_before, nodes_after] : {std::pair(1, 3), {3, 1}, {3, 2}, {2, 4}}) {
+    SCOPED_TRACE(testing::Message() << nodes_before << " nodes, then " << nodes_after);
     const test::TempFolder folder;
-    stop_counting(in_folder(folder, {.nodes = then}), 300);
+    stop_counting(in_folder(folder, {.nodes = nodes_before}), 300);
     Counting counting;
-    simulate(resuming(in_folder(folder, {.nodes = now})), std::ref(counting));
+    simulate(resuming(in_folder(folder, {.nodes = nodes_after})), std::ref(counting));
     counting.expect_exact();
   }
 }
 
-TEST(RunFiles, The_stamps_of_an_exact_table_do_not_become_a_state_that_the_program_adds) {
+TEST(RunFiles, Resuming_does_not_mistake_the_stamps_of_an_exact_table_for_optimizer_state) {
   const test::TempFolder folder;
   const auto with_state = [](uint64_t floats) {
     return [floats](hemiola::Run& run) {
@@ -213,17 +213,17 @@ TEST(RunFiles, Rows_of_an_exact_table_roll_back_to_a_checkpoint_of_another_numbe
   const test::TempFolder folder;
   simulate(in_folder(folder, {.nodes = 2}), Counting{.epochs = 1});
   Config config = resuming(in_folder(folder, {.nodes = 5}));
-  double training = 0;  // a time at which the resumed job trains
+  double training_time = 0;  // a time at which the resumed job trains
   const auto note_time = [&](hemiola::Run& run, int) {
-    training = training > 0 ? training : run.now();
+    training_time = training_time > 0 ? training_time : run.now();
   };
   const test::TempFolder rehearsal;
   simulate(in_folder(rehearsal, {.nodes = 2}), Counting{.epochs = 1});
   simulate(resuming(in_folder(rehearsal, {.nodes = 5})), Counting{.after_step = note_time});
-  config.simulation.kills = {{.node = 1, .at = training}, {.node = 2, .at = training}};
+  config.simulation.kills = {{.node = 1, .at = training_time}, {.node = 2, .at = training_time}};
   Counting counting;
   EXPECT_EQ(simulate(config, std::ref(counting)).nodes_lost, 2U);
-  EXPECT_GE(std::ranges::min(counting.exact), 16);  // the first epoch and the last
+  EXPECT_GE(std::ranges::min(counting.exact), 16);  // at least the first and the last epoch count
 }
 
 TEST(RunFiles, Blocks_that_are_repeated_on_other_data_count_again_in_an_exact_table) {
@@ -241,7 +241,7 @@ TEST(RunFiles, Blocks_that_are_repeated_on_other_data_count_again_in_an_exact_ta
   EXPECT_EQ(counting.exact, std::vector<float>(Counting::kRows, 16));
 }
 
-TEST(RunFiles, With_other_blocks_the_unfinished_epoch_begins_again) {
+TEST(RunFiles, With_another_block_size_the_unfinished_epoch_begins_again) {
   for (const size_t block_size : {4, 20}) {
     const test::TempFolder folder;
     const Config config = in_folder(folder, {.nodes = 3});

@@ -11,7 +11,7 @@
 namespace hemiola::runtime {
 namespace {
 
-TEST(RunReport, The_scheme_is_described_with_what_differs_from_it) {
+TEST(RunReport, The_description_of_the_scheme_includes_overrides_for_single_tables) {
   const auto text = [](std::vector<std::string> settings) {
     return sync_text(settings_of({.scheme = "essp(3)", .settings = settings}).config().sync);
   };
@@ -67,7 +67,8 @@ void expect_one_result(Duration delay, Duration span) {
     world.add_node(node.take_core(), [&node](WorkerPort& port) { node.serve(port); });
   }
   ASSERT_TRUE(world.run().finished);
-  // The others cannot know whether a leader has reported just before it fell silent.
+  // The result may be reported twice, because the other nodes cannot know whether the leader
+  // reported it just before it froze.
   ASSERT_TRUE(results.size() == 1 || (results.size() == 2 && reported_before)) << results.size();
   EXPECT_EQ(folder.read("run/summary.json"), to_json(*results.back().summary));
 }
@@ -118,7 +119,7 @@ TEST(RunReport, Each_epoch_is_reported_once_with_what_was_logged) {
   EXPECT_EQ(finished[0].metrics.at(1).value, 0.75);
 }
 
-TEST(RunReport, Without_epochs_each_log_is_one_record_whichever_node_fails) {
+TEST(RunReport, Without_epochs_each_call_of_log_makes_one_record_whichever_node_fails) {
   for_each_kill({"ssp(3)"}, seeds_each(), 1, [](Config config) {
     std::vector<EpochFinished> epochs;
     std::vector<NodesChanged> changes;

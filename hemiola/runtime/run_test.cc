@@ -1,4 +1,4 @@
-// Tables, replicas and samplers of a user's program, in the simulator.
+// Tests the tables, replicas and samplers of a user program in the simulator.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -13,17 +13,18 @@ namespace hemiola::runtime {
 namespace {
 
 TEST(UserProgram, An_exact_table_has_each_push_once_whichever_node_fails) {
-  uint64_t seed = 0, twice_if_plain = 0;
+  uint64_t seed = 0, runs_with_double_counts = 0;
   for (const char* scheme : {"ssp(3)", "bsp", "bsp strict", "essp(2)", "async"}) {
     for (uint64_t i = 0; i < seeds_each(); ++i) {
       SCOPED_TRACE(std::string(scheme) + ", seed " + std::to_string(++seed));
       Counting counting;
       EXPECT_EQ(simulate(with_a_kill(seed, scheme), std::ref(counting)).nodes_lost, 1U);
       counting.expect_exact();
-      twice_if_plain += counting.plain != counting.exact;
+      runs_with_double_counts += counting.plain != counting.exact;
     }
   }
-  EXPECT_GT(twice_if_plain, 0U) << "the control: without stamps some pushes count twice";
+  EXPECT_GT(runs_with_double_counts, 0U)
+      << "negative control: without stamps some pushes count twice";
 }
 
 // The replacement of node 1 ends up alone, so it must take blocks, and overwrites the stamps of the
@@ -54,7 +55,7 @@ TEST(UserProgram, An_exact_table_has_each_push_once_when_two_nodes_fail_in_one_e
   }
 }
 
-TEST(UserProgram, Pushes_of_surviving_nodes_count_once_wherever_rows_are) {
+TEST(UserProgram, Pushes_of_surviving_nodes_count_once_under_every_placement) {
   uint64_t seed = 1000;
   for (const std::string placement : {"static", "relocate", "replicate", "nups", "intent"}) {
     for (uint64_t i = 0; i < seeds_each() / 2; ++i) {
@@ -124,7 +125,8 @@ TEST(UserProgram, Tables_stay_on_the_parameter_server_while_a_replica_is_average
             for (float& value : x) value -= 0.1f * (value - 1);
             visits.push({static_cast<int64_t>(block[0])}, {1});
           }
-          // Averaged, a visit would count as a fraction. After a failure it may count twice.
+          // If the table were averaged, a visit would count only as a fraction. After a failure it
+          // may count twice.
           for (int64_t key = 0; key < 400; key += 38)
             EXPECT_GE(visits.pull({key})[0][0], epoch + 1);
         }
@@ -172,7 +174,7 @@ TEST(UserProgram, An_evaluation_does_not_move_a_replica_or_count_as_training) {
   });
 }
 
-TEST(UserProgram, Statistics_that_are_constant_stay_as_they_are) {
+TEST(UserProgram, Averaging_leaves_constant_statistics_of_a_replica_unchanged) {
   simulate(silent({.nodes = 3, .workers = 2, .scheme = "gossip"}), [](hemiola::Run& run) {
     const std::vector<float> initial = {0, std::numeric_limits<float>::lowest(), 0.1f};
     std::vector<float> x = initial;
@@ -185,8 +187,9 @@ TEST(UserProgram, Statistics_that_are_constant_stay_as_they_are) {
   });
 }
 
-// A node that is killed very early is started again, in time for the start or to join afterwards.
-TEST(UserProgram, A_node_that_the_training_has_to_begin_without_counts_as_lost) {
+// A node that is killed very early is restarted. The new process either arrives before training
+// begins, or joins afterwards.
+TEST(UserProgram, A_node_that_fails_before_training_begins_counts_as_lost) {
   int begun_without = 0;
   for (uint32_t node = 0; node < 3; ++node) {
     for (int us = 0; us <= 1500; us += 50) {
@@ -207,16 +210,16 @@ TEST(UserProgram, A_node_that_the_training_has_to_begin_without_counts_as_lost) 
   EXPECT_GT(begun_without, 0);
 }
 
-TEST(UserProgram, An_impossible_fault_is_called_by_its_field_of_the_config) {
-  const auto refuses = [](const std::string& words, const Config& config) {
+TEST(UserProgram, The_error_for_an_invalid_fault_names_the_field_of_the_config) {
+  const auto expect_rejected = [](const std::string& words, const Config& config) {
     expect_error(words, [&] { simulate(silent(config), Counting()); });
   };
-  refuses("simulation.kills names node 1", {.simulation = {.kills = {{1, 0.5}}}});
-  refuses("add simulation.kills", {.simulation = {.restarts = {{0, 0.5}}}});
-  refuses("simulation.speeds names node 1", {.simulation = {.speeds = {1, 1}}});
+  expect_rejected("simulation.kills names node 1", {.simulation = {.kills = {{1, 0.5}}}});
+  expect_rejected("add simulation.kills", {.simulation = {.restarts = {{0, 0.5}}}});
+  expect_rejected("simulation.speeds names node 1", {.simulation = {.speeds = {1, 1}}});
   Config throws;
   throws.faults = {.throwing_node = 9999, .throwing_step = 1};
-  refuses("faults.throwing_node names node 9999", throws);
+  expect_rejected("faults.throwing_node names node 9999", throws);
 }
 
 TEST(UserProgram, Equal_configurations_give_equal_runs) {
@@ -247,8 +250,7 @@ TEST(UserProgram, A_replacement_gets_the_recorded_sums_and_repeats_nothing) {
   EXPECT_EQ(actions, 1);
 }
 
-TEST(UserProgram,
-     A_replacement_that_would_catch_up_with_later_values_leaves_the_job_to_the_others) {
+TEST(UserProgram, A_replacement_that_would_read_newer_values_during_replay_leaves_the_job) {
   std::vector<LogMessage> messages;
   Config config =
       silent({.nodes = 3,
@@ -260,12 +262,12 @@ TEST(UserProgram,
     for ([[maybe_unused]] const Examples block : run.blocks(300, 1)) table.push({0}, {first});
     EXPECT_EQ(table.values()[0], 301);
   });
-  std::string heard;
-  for (const LogMessage& message : messages) heard += message.text;
-  EXPECT_NE(heard.find("node 1 cannot catch up"), heard.npos);
+  std::string log_text;
+  for (const LogMessage& message : messages) log_text += message.text;
+  EXPECT_NE(log_text.find("node 1 cannot catch up"), log_text.npos);
 }
 
-TEST(UserProgram, What_once_pushes_to_an_exact_table_counts_once_if_its_worker_fails) {
+TEST(UserProgram, Pushes_to_an_exact_table_inside_once_are_not_doubled_if_the_worker_fails) {
   int actions = 0;
   simulate(silent({.nodes = 3, .simulation = {.ns_per_example = 1e7, .kills = {{0, 0.5}}}}),
            [&](hemiola::Run& run) {
@@ -279,8 +281,8 @@ TEST(UserProgram, What_once_pushes_to_an_exact_table_counts_once_if_its_worker_f
   EXPECT_EQ(actions, 2);
 }
 
-TEST(UserProgram, Rows_start_as_given_and_edits_count_once_in_place_and_in_copies) {
-  // Few keys of many rows are hashed.
+TEST(UserProgram, Rows_have_the_given_initial_values_and_each_edit_counts_once) {
+  // Each pair has the number of nodes and the number of rows.
   for (const auto& size : {std::pair(1, 3U), {2, 3}, {2, 5000}}) {
     simulate(silent({.nodes = size.first}), [&](hemiola::Run& run) {
       std::vector<float> start(2 * size.second);
@@ -300,7 +302,7 @@ TEST(UserProgram, Rows_start_as_given_and_edits_count_once_in_place_and_in_copie
   }
 }
 
-TEST(UserProgram, A_loop_that_only_reads_sees_the_mean_throughout) {
+TEST(UserProgram, A_loop_that_only_reads_sees_the_mean_of_the_replicas_throughout) {
   simulate(silent({.nodes = 4, .scheme = "gossip"}), [&](hemiola::Run& run) {
     const Table table = run.table("t", {.rows = 1});
     table.push({0}, {run.id() == 0 ? 8.0f : 0.0f});
@@ -310,28 +312,28 @@ TEST(UserProgram, A_loop_that_only_reads_sees_the_mean_throughout) {
 
 // Node 2 computes a NaN in the middle of the work.
 TEST(UserProgram, A_value_that_is_not_finite_reaches_no_other_node_and_the_error_names_its_node) {
-  const std::vector<std::vector<std::string>> ways = {{"bsp"},
-                                                      {"bsp strict"},
-                                                      {"essp(2)"},
-                                                      {"async", "sync.compress=quantise(4)"},
-                                                      {"async", "sync.placement=relocate"},
-                                                      {"ssp(2)", "sync.placement=replicate"},
-                                                      {"ssp(2)", "sync.placement=intent"},
-                                                      {"ssp(2)", "sync.copies=1"},
-                                                      {"allreduce"},
-                                                      {"allreduce", "sync.compress=topk(0.2)"},
-                                                      {"local(4)"},
-                                                      {"outer(2)"},
-                                                      {"gossip"},
-                                                      {"pushsum"},
-                                                      {"consensus"},
-                                                      {"backup_workers"},
-                                                      {"groups(2, 2)"}};
-  for (const auto& way : ways) {
+  const std::vector<std::vector<std::string>> variants = {{"bsp"},
+                                                          {"bsp strict"},
+                                                          {"essp(2)"},
+                                                          {"async", "sync.compress=quantise(4)"},
+                                                          {"async", "sync.placement=relocate"},
+                                                          {"ssp(2)", "sync.placement=replicate"},
+                                                          {"ssp(2)", "sync.placement=intent"},
+                                                          {"ssp(2)", "sync.copies=1"},
+                                                          {"allreduce"},
+                                                          {"allreduce", "sync.compress=topk(0.2)"},
+                                                          {"local(4)"},
+                                                          {"outer(2)"},
+                                                          {"gossip"},
+                                                          {"pushsum"},
+                                                          {"consensus"},
+                                                          {"backup_workers"},
+                                                          {"groups(2, 2)"}};
+  for (const auto& variant : variants) {
     for (int64_t bad_row = 0; bad_row < 8; ++bad_row) {  // rows of every node
-      SCOPED_TRACE(way.front() + " " + way.back() + ", row " + std::to_string(bad_row));
-      const Config config =
-          silent({.nodes = 4, .scheme = way[0], .settings = {way.begin() + 1, way.end()}});
+      SCOPED_TRACE(variant.front() + " " + variant.back() + ", row " + std::to_string(bad_row));
+      const Config config = silent(
+          {.nodes = 4, .scheme = variant[0], .settings = {variant.begin() + 1, variant.end()}});
       expect_error("node 2: training diverged", [&] {
         simulate(config, [&](hemiola::Run& run) {
           const Table table = run.table("t", {.rows = 8, .dim = 3});
@@ -366,15 +368,15 @@ TEST(UserProgram, A_job_on_one_node_fails_too_if_its_model_is_not_finite) {
   }
 }
 
-TEST(UserProgram, A_mistake_gets_a_sentence_and_nobody_hangs) {
+TEST(UserProgram, Misuse_of_the_api_is_reported_with_an_explanation_and_no_worker_hangs) {
   std::vector<float> common(3);
-  const auto all = [](hemiola::Run& run, size_t n) {
+  const auto run_blocks = [](hemiola::Run& run, size_t n) {
     for ([[maybe_unused]] const Examples block : run.blocks(n, 1)) run.step();
   };
   const std::vector<std::pair<std::string, std::function<void(hemiola::Run&)>>> mistakes = {
       {"operation 1 is ", [](hemiola::Run& run) { run.id() ? run.barrier() : void(run.sum(1)); }},
-      {"operation 1 is ", [&](hemiola::Run& run) { run.id() ? all(run, 9) : void(); }},
-      {"operation 1 is blocks(", [&](hemiola::Run& run) { all(run, 9 + run.id()); }},
+      {"operation 1 is ", [&](hemiola::Run& run) { run.id() ? run_blocks(run, 9) : void(); }},
+      {"operation 1 is blocks(", [&](hemiola::Run& run) { run_blocks(run, 9 + run.id()); }},
       {"no `break`", [](hemiola::Run& run) { run.blocks(9, 1).begin(); }},
       {"too late", [](hemiola::Run& run) { run.barrier(), run.table("t", {1}); }},
       {"has no row -1", [](hemiola::Run& run) { run.table("t", {4}).pull({-1}); }},
@@ -395,8 +397,8 @@ TEST(UserProgram, A_mistake_gets_a_sentence_and_nobody_hangs) {
          run.barrier();
        }}};
   for (const char* scheme : {"bsp", "allreduce"}) {
-    for (const auto& [sentence, mistake] : mistakes) {
-      expect_error(sentence,
+    for (const auto& [expected_message, mistake] : mistakes) {
+      expect_error(expected_message,
                    [&, work = mistake] { simulate(silent({.nodes = 3, .scheme = scheme}), work); });
     }
   }
@@ -408,7 +410,7 @@ TEST(UserProgram, A_mistake_gets_a_sentence_and_nobody_hangs) {
                [&] { simulate(silent({.nodes = 4, .simulation = two_at_once}), Counting()); });
 }
 
-TEST(UserProgram, Optimizer_state_starts_as_zeros_behind_the_parameters) {
+TEST(UserProgram, Optimizer_state_follows_the_parameters_in_a_row_and_starts_as_zeros) {
   for (const int nodes : {1, 3}) {
     simulate(silent({.nodes = nodes}), [&](hemiola::Run& run) {
       const Table given =
@@ -440,19 +442,19 @@ TEST(UserProgram, Replicas_do_not_average_optimizer_state) {
 
 TEST(UserProgram, Samplers_draw_rows_by_their_weights_across_a_failure) {
   for_each_kill({"ssp(3)", "local(4)"}, seeds_each() / 4, 0.5, [](const Config& config) {
-    std::vector<double> weighted(4), even(4);
+    std::vector<double> weighted_counts(4), uniform_counts(4);
     simulate(config, [&](hemiola::Run& run) {
       const Table table = run.table("t", {.rows = 4});
       const KeySampler by_weight = run.sampler(table, {1, 0, 3, 0}), any = run.sampler(table);
       for ([[maybe_unused]] const Examples block : run.blocks(1200, 12)) {
-        for (const int64_t key : by_weight.draw(100)) ++weighted.at(key);
-        for (const int64_t key : any.draw(100)) ++even.at(key);
+        for (const int64_t key : by_weight.draw(100)) ++weighted_counts.at(key);
+        for (const int64_t key : any.draw(100)) ++uniform_counts.at(key);
         EXPECT_TRUE(any.draw(0).empty());
       }
     });
-    EXPECT_EQ(weighted[1] + weighted[3], 0);
-    EXPECT_NEAR(weighted[2] / weighted[0], 3, 0.4);
-    EXPECT_LT(std::ranges::max(even) / std::ranges::min(even), 1.2);
+    EXPECT_EQ(weighted_counts[1] + weighted_counts[3], 0);
+    EXPECT_NEAR(weighted_counts[2] / weighted_counts[0], 3, 0.4);
+    EXPECT_LT(std::ranges::max(uniform_counts) / std::ranges::min(uniform_counts), 1.2);
   });
 }
 

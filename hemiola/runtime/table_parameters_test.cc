@@ -15,7 +15,7 @@ TableSetup two_rows() {
   return {.tables = {options}};
 }
 
-TEST(TableParameters, Rows_of_a_lone_node_can_be_indexed_directly) {
+TEST(TableParameters, Rows_can_be_indexed_directly_on_a_single_node) {
   TableSet tables(two_rows(), {NodeId{0}, 1, 1});
   SoloPort port(tables);
   Client client(tables, port);
@@ -30,20 +30,21 @@ TEST(TableParameters, Rows_of_a_lone_node_can_be_indexed_directly) {
   EXPECT_EQ(rows[0][2], 1.5F);
 }
 
-TEST(TableParameters, A_step_ticks_the_clock_and_costs_its_examples) {
+TEST(TableParameters, A_step_advances_the_clock_and_takes_time_in_proportion_to_its_examples) {
   TableSet tables(two_rows(), {NodeId{0}, 1, 1});
   SoloPort port(tables);
   Client client(tables, port);
-  size_t told = 0;
-  TableParameters params(client, port, {.ns_per_example = 2.5}, [&](size_t n) { told += n; });
+  size_t reported_examples = 0;
+  TableParameters params(client, port, {.ns_per_example = 2.5},
+                         [&](size_t n) { reported_examples += n; });
   params.step(100);
   params.step(10);
-  EXPECT_EQ(told, 110u);
+  EXPECT_EQ(reported_examples, 110u);
   EXPECT_EQ(port.now().ns, 275);
   EXPECT_EQ(client.clock(), Clock{2});
 }
 
-TEST(TableParameters, Stalls_come_as_often_as_said_and_are_counted) {
+TEST(TableParameters, Stalls_occur_with_the_given_chance_and_their_time_is_counted) {
   TableSet tables(two_rows(), {NodeId{0}, 1, 1});
   SoloPort port(tables);
   Client client(tables, port);

@@ -40,7 +40,7 @@ TEST(Computer, A_slow_piece_of_work_is_slower_by_the_factor) {
   EXPECT_EQ(model.time_for(Duration{1000}, NodeId{0}, chance).ns, 3000);
 }
 
-TEST(Computer, The_spread_is_kept) {
+TEST(Computer, Times_vary_around_the_cost_by_at_most_the_spread) {
   ComputerModel model;
   model.spread = 0.25;
   Random chance(1);
@@ -54,7 +54,7 @@ TEST(Computer, The_spread_is_kept) {
   EXPECT_NEAR(sum / 10000, 1000, 10);
 }
 
-TEST(Computer, A_model_that_makes_no_sense_is_refused) {
+TEST(Computer, An_invalid_model_is_rejected) {
   ComputerModel model;
   model.speeds = {0};
   EXPECT_THROW(model.validate(), Error);

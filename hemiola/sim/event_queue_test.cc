@@ -10,19 +10,19 @@
 namespace hemiola::sim {
 namespace {
 
-TEST(EventQueue, Gives_events_back_in_order_of_time_then_chance) {
+TEST(EventQueue, Pops_events_in_order_of_time_and_then_of_their_random_tie_breaker) {
   Random random(1);
   for (const size_t count : {1, 2, 4, 5, 6, 21, 1000}) {
     EventQueue queue;
-    std::vector<Due> plain;
+    std::vector<Due> expected;
     for (size_t i = 0; i < count; ++i) {
       const Due due(static_cast<int64_t>(random.below(50)), static_cast<uint32_t>(random()),
                     static_cast<uint32_t>(i));
       queue.push(due);
-      plain.push_back(due);
+      expected.push_back(due);
     }
-    std::sort(plain.begin(), plain.end(), [](auto& a, auto& b) { return a.before(b); });
-    for (const Due& due : plain) {
+    std::sort(expected.begin(), expected.end(), [](auto& a, auto& b) { return a.before(b); });
+    for (const Due& due : expected) {
       const Due popped = queue.pop();
       EXPECT_EQ(popped.when, due.when);
       EXPECT_EQ(popped.order, due.order);
@@ -31,7 +31,7 @@ TEST(EventQueue, Gives_events_back_in_order_of_time_then_chance) {
   }
 }
 
-TEST(EventQueue, Stays_in_order_while_events_come_and_go) {
+TEST(EventQueue, Stays_in_order_when_pushes_and_pops_are_interleaved) {
   Random random(2);
   EventQueue queue;
   int64_t now = 0;

@@ -7,13 +7,13 @@
 namespace hemiola::sim {
 namespace {
 
-std::string written(const std::vector<Fault>& faults) {
+std::string schedule_text(const std::vector<Fault>& faults) {
   std::string text;
   for (const Fault& fault : faults) text += to_string(fault) + "\n";
   return text;
 }
 
-TEST(Faults, A_fault_says_what_it_does) {
+TEST(Faults, A_fault_is_printed_with_its_kind_nodes_and_times) {
   EXPECT_EQ(to_string(freeze(Instant{1'500'000'000}, NodeId{2}, milliseconds(250))),
             "freeze node 2 at 1.500000 s for 0.250000 s");
   EXPECT_EQ(to_string(drop_link(Instant{0}, NodeId{0}, NodeId{1}, kWithoutEnd)),
@@ -29,15 +29,15 @@ TEST(Faults, A_fault_says_what_it_does) {
 TEST(Faults, A_schedule_is_a_function_of_its_seed) {
   SwizzleOptions options;
   options.nodes = 4;
-  std::set<std::string> different;
+  std::set<std::string> distinct;
   for (uint64_t seed = 0; seed < 50; ++seed) {
-    EXPECT_EQ(written(swizzle(seed, options)), written(swizzle(seed, options)));
-    different.insert(written(swizzle(seed, options)));
+    EXPECT_EQ(schedule_text(swizzle(seed, options)), schedule_text(swizzle(seed, options)));
+    distinct.insert(schedule_text(swizzle(seed, options)));
   }
-  EXPECT_GT(different.size(), 45u);
+  EXPECT_GT(distinct.size(), 45u);
 }
 
-TEST(Faults, A_schedule_keeps_to_its_options) {
+TEST(Faults, A_schedule_respects_its_options) {
   SwizzleOptions options;
   options.nodes = 3;
   options.drops = options.cuts = options.freezes = options.slows = false;
@@ -63,7 +63,7 @@ TEST(Faults, A_schedule_keeps_to_its_options) {
   EXPECT_GT(clogs, 100u);
 }
 
-TEST(Faults, A_single_node_has_no_links_to_lose) {
+TEST(Faults, A_schedule_for_a_single_node_has_no_link_faults) {
   SwizzleOptions options;
   options.nodes = 1;
   for (uint64_t seed = 0; seed < 100; ++seed) {

@@ -13,23 +13,23 @@ namespace {
 constexpr size_t kStack = 64 << 10;
 
 TEST(Fiber, Runs_until_it_yields_and_continues_where_it_left) {
-  std::string story;
+  std::string output;
   Fiber* inside = nullptr;
   Fiber fiber(kStack, [&] {
-    story += "a";
+    output += "a";
     inside->yield();
-    story += "b";
+    output += "b";
   });
   inside = &fiber;
   fiber.resume();
-  story += "-";
+  output += "-";
   EXPECT_FALSE(fiber.finished());
   fiber.resume();
   EXPECT_TRUE(fiber.finished());
-  EXPECT_EQ(story, "a-b");
+  EXPECT_EQ(output, "a-b");
 }
 
-TEST(Fiber, Keeps_what_its_body_threw) {
+TEST(Fiber, Stores_the_exception_that_its_body_threw) {
   Fiber fiber(kStack, [] { throw std::runtime_error("inside"); });
   fiber.resume();
   ASSERT_TRUE(fiber.finished());
@@ -61,7 +61,7 @@ TEST(Fiber, An_exception_unwinds_the_stack_of_the_body) {
   EXPECT_EQ(fiber.error(), nullptr);
 }
 
-// The runtime keeps one stack of caught exceptions per thread; the fibers' must not mix.
+// The C++ runtime keeps one stack of caught exceptions per thread, but each fiber needs its own.
 TEST(Fiber, Fibers_may_yield_inside_their_catch_blocks) {
   std::vector<std::unique_ptr<Fiber>> fibers(3);
   std::vector<std::string> seen;
@@ -88,7 +88,7 @@ TEST(Fiber, Fibers_may_yield_inside_their_catch_blocks) {
 // The inner fiber outlives the first outer one. Exceptions are thrown on both stacks, because that
 // is when the address sanitizer needs to know which stack is running.
 TEST(Fiber, An_outer_fiber_may_yield_on_the_stack_of_an_inner_one) {
-  std::string story;
+  std::string output;
   Fiber* outer = nullptr;
   Fiber* inside = nullptr;
   const auto add_by_exception = [&](const char* text) {
@@ -96,7 +96,7 @@ TEST(Fiber, An_outer_fiber_may_yield_on_the_stack_of_an_inner_one) {
       throw std::runtime_error(text);
     } catch (const std::runtime_error& error) {
       outer->yield();
-      story += error.what();
+      output += error.what();
     }
   };
   Fiber inner(kStack, [&] {
@@ -115,15 +115,15 @@ TEST(Fiber, An_outer_fiber_may_yield_on_the_stack_of_an_inner_one) {
     outer = &fiber;
     for (fiber.resume(); !fiber.finished(); fiber.resume()) {
       EXPECT_EQ(std::current_exception(), nullptr);
-      story += "-";
+      output += "-";
     }
     EXPECT_EQ(fiber.error(), nullptr);
   }
   EXPECT_TRUE(inner.finished());
-  EXPECT_EQ(story, "-a-b-|-c-d-|");
+  EXPECT_EQ(output, "-a-b-|-c-d-|");
 }
 
-TEST(Fiber, One_that_never_ran_is_dropped_with_its_body) {
+TEST(Fiber, Destroying_a_fiber_that_never_ran_releases_its_body) {
   auto held = std::make_shared<int>(1);
   {
     Fiber fiber(kStack, [held] {});
@@ -131,7 +131,7 @@ TEST(Fiber, One_that_never_ran_is_dropped_with_its_body) {
   EXPECT_EQ(held.use_count(), 1);
 }
 
-TEST(Fiber, Thousands_can_live_at_once) {
+TEST(Fiber, Thousands_of_fibers_can_exist_at_once) {
   std::vector<std::unique_ptr<Fiber>> fibers(2000);
   int64_t sum = 0;
   for (auto& fiber : fibers) {
@@ -160,11 +160,11 @@ TEST(FiberDeathTest, An_overflow_of_the_stack_stops_at_the_guard_page) {
 #endif
   EXPECT_DEATH(
       {
-        std::function<int(int)> deeper = [&](int n) {
-          volatile char room[4096] = {};
-          return n == 0 ? room[0] : deeper(n - 1) + room[n % 4096];
+        std::function<int(int)> recurse = [&](int n) {
+          volatile char frame[4096] = {};
+          return n == 0 ? frame[0] : recurse(n - 1) + frame[n % 4096];
         };
-        Fiber fiber(kStack, [&] { deeper(1000); });
+        Fiber fiber(kStack, [&] { recurse(1000); });
         fiber.resume();
       },
       report);

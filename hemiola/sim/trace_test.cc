@@ -20,7 +20,7 @@ TEST(Trace, The_hash_depends_on_every_word_and_their_order) {
   EXPECT_NE(hash({1, 2, 3}), hash({1, 2}));
 }
 
-TEST(Trace, Every_byte_of_a_body_counts) {
+TEST(Trace, The_hash_of_a_message_body_depends_on_every_byte_and_on_its_length) {
   for (size_t size : {1, 7, 8, 9, 31, 32, 33, 100}) {
     std::vector<std::byte> bytes(size);
     std::set<uint64_t> hashes{hash_of(bytes)};
@@ -44,7 +44,7 @@ TEST(Trace, Lines_have_fixed_columns) {
             "      2000.000  n12   lost\n");
 }
 
-TEST(Trace, Nothing_is_written_unless_asked_for) {
+TEST(Trace, No_text_is_recorded_unless_recording_is_enabled) {
   Trace trace(false);
   trace.line(Instant{1}, NodeId{0}, "message", "");
   EXPECT_EQ(trace.text(), "");

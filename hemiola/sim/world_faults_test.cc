@@ -12,7 +12,8 @@ constexpr NodeId kB{1};
 
 using Texts = std::vector<std::string>;
 
-// Worker 0 asks node 1 once every `pause`, without waiting for the answer; other workers sleep.
+// Worker 0 sends a request to node 1 once every `pause`, without waiting for the answer. The other
+// workers only sleep.
 struct Asker {
   std::vector<std::unique_ptr<EchoCall>> calls;
   int count = 10;
@@ -38,11 +39,11 @@ struct Asker {
   }
 };
 
-TEST(WorldFaults, A_lost_connection_loses_what_is_underway_and_comes_back) {
+TEST(WorldFaults, A_dropped_link_loses_the_messages_in_flight_and_then_reconnects) {
   WorldOptions options = exact_options();
   options.network.latency = microseconds(600);
-  // Question 2 leaves at 2.0 ms and is in flight; 3 and 4 leave without a connection; the answer to
-  // 1 would have come at 2.2 ms.
+  // When the link drops, request 2 (sent at 2.0 ms) and the answer to request 1 (due at 2.2 ms) are
+  // in flight. Requests 3 and 4 are sent while there is no connection.
   options.faults = {drop_link(Instant{2'100'000}, kA, kB, milliseconds(1))};
   Asker asker;
   Toy toy(options, 2, 1, std::ref(asker));
@@ -57,7 +58,7 @@ TEST(WorldFaults, A_lost_connection_loses_what_is_underway_and_comes_back) {
   EXPECT_EQ(toy.world.counters(kB).messages_lost, 1u);
 }
 
-TEST(WorldFaults, Both_ends_hear_of_a_loss_before_they_hear_that_it_is_over) {
+TEST(WorldFaults, Both_ends_see_each_lost_connection_before_they_see_the_reconnection) {
   for (uint64_t seed = 0; seed < 50; ++seed) {
     WorldOptions options;
     options.seed = seed;
@@ -86,7 +87,7 @@ TEST(WorldFaults, The_other_end_of_a_half_open_connection_notices_late) {
   EXPECT_EQ(toy.echoes[1]->links, (Texts{"up", "connection lost"}));
   EXPECT_EQ(toy.echoes[0]->link_times[1].ns, 2'100'000);
   EXPECT_EQ(toy.echoes[1]->link_times[1].ns, 7'100'000);
-  for (const Instant came : toy.echoes[1]->arrivals) EXPECT_LT(came.ns, 2'200'000);
+  for (const Instant arrival : toy.echoes[1]->arrivals) EXPECT_LT(arrival.ns, 2'200'000);
 }
 
 TEST(WorldFaults, A_connection_lost_for_ever_does_not_come_back) {
@@ -99,7 +100,7 @@ TEST(WorldFaults, A_connection_lost_for_ever_does_not_come_back) {
   EXPECT_EQ(toy.echoes[0]->links, (Texts{"up", "connection lost"}));
 }
 
-TEST(WorldFaults, A_one_way_cut_holds_messages_and_lets_them_go_in_order) {
+TEST(WorldFaults, A_one_way_cut_holds_messages_back_and_then_delivers_them_in_order) {
   WorldOptions options = exact_options();
   options.faults = {cut_one_way(Instant{2'500'000}, kA, kB, milliseconds(4))};
   Asker asker;
@@ -115,7 +116,7 @@ TEST(WorldFaults, A_one_way_cut_holds_messages_and_lets_them_go_in_order) {
   EXPECT_EQ(b.links, (Texts{"up"}));  // neither end gets an event
 }
 
-TEST(WorldFaults, A_cut_in_the_way_of_the_answers_still_lets_the_questions_through) {
+TEST(WorldFaults, A_cut_in_the_direction_of_the_answers_still_lets_the_requests_through) {
   WorldOptions options = exact_options();
   options.faults = {cut_one_way(Instant{}, kB, kA, kWithoutEnd)};
   Asker asker;
@@ -135,11 +136,11 @@ TEST(WorldFaults, A_clog_delays_one_direction_for_a_while) {
   ASSERT_EQ(arrivals.size(), 10u);
   EXPECT_NEAR(static_cast<double>(arrivals[1].ns), 1'100'000, 50);
   EXPECT_NEAR(static_cast<double>(arrivals[2].ns), 7'100'000, 50);
-  EXPECT_GT(arrivals[3], arrivals[2]);  // as late, because messages do not overtake each other
+  EXPECT_GT(arrivals[3], arrivals[2]);  // also late, because messages on a link stay in order
   EXPECT_NEAR(static_cast<double>(arrivals[9].ns), 9'100'000, 50);
 }
 
-TEST(WorldFaults, A_frozen_node_handles_what_piled_up_when_it_wakes) {
+TEST(WorldFaults, A_frozen_node_handles_its_queued_messages_when_it_wakes) {
   WorldOptions options = exact_options();
   options.faults = {freeze(Instant{2'050'000}, kB, milliseconds(4))};
   Asker asker;
@@ -153,7 +154,7 @@ TEST(WorldFaults, A_frozen_node_handles_what_piled_up_when_it_wakes) {
   EXPECT_EQ(toy.echoes[0]->links, (Texts{"up"}));
 }
 
-TEST(WorldFaults, Work_continues_after_the_ice_and_sleep_continues_within_it) {
+TEST(WorldFaults, A_freeze_suspends_computation_but_counts_towards_a_sleep) {
   WorldOptions options = exact_options();
   options.faults = {freeze(Instant{1'000'000}, kA, milliseconds(10)),
                     freeze(Instant{12'000'000}, kA, milliseconds(1))};
@@ -170,7 +171,7 @@ TEST(WorldFaults, Work_continues_after_the_ice_and_sleep_continues_within_it) {
   EXPECT_NEAR(static_cast<double>(ends[2].ns), 20e6, 30);
 }
 
-TEST(WorldFaults, A_node_frozen_for_ever_is_named_and_a_thaw_wakes_it) {
+TEST(WorldFaults, A_run_stuck_on_a_frozen_node_reports_that_node_and_a_thaw_wakes_it) {
   WorldOptions options;
   options.faults = {freeze(Instant{}, kB, kWithoutEnd)};
   const auto ask = [](WorkerPort& port) {
@@ -189,7 +190,7 @@ TEST(WorldFaults, A_node_frozen_for_ever_is_named_and_a_thaw_wakes_it) {
   EXPECT_GT(woken.world.now().ns, 7'000'000);
 }
 
-TEST(WorldFaults, A_killed_node_is_lost_to_its_peers_and_its_worker_does_not_continue) {
+TEST(WorldFaults, A_killed_node_disconnects_from_its_peers_and_its_worker_stops) {
   for (uint64_t seed = 0; seed < 10; ++seed) {
     WorldOptions options = exact_options();
     options.seed = seed;
@@ -210,7 +211,7 @@ TEST(WorldFaults, A_killed_node_is_lost_to_its_peers_and_its_worker_does_not_con
   }
 }
 
-TEST(WorldFaults, What_a_killed_node_had_sent_comes_before_the_news_or_not_at_all) {
+TEST(WorldFaults, A_message_from_a_killed_node_arrives_before_the_disconnection_or_never) {
   int arrived = 0;
   for (uint64_t seed = 0; seed < 40; ++seed) {
     WorldOptions options = exact_options();
@@ -227,38 +228,38 @@ TEST(WorldFaults, What_a_killed_node_had_sent_comes_before_the_news_or_not_at_al
   EXPECT_LT(arrived, 35);
 }
 
-TEST(WorldFaults, A_slow_span_stretches_the_work_begun_in_it) {
+TEST(WorldFaults, A_slowdown_affects_only_the_work_that_begins_during_it) {
   WorldOptions options = exact_options();
   options.faults = {slow(Instant{1'000'000}, kA, milliseconds(1), 5)};
   Toy toy(options, 1, 1, [](WorkerPort& port) {
     port.spend(microseconds(1500));  // begins before the fault
-    port.spend(milliseconds(1));     // begins at 1.5 ms
-    port.spend(milliseconds(1));     // begins after it
+    port.spend(milliseconds(1));     // begins during the fault, at 1.5 ms
+    port.spend(milliseconds(1));     // begins after the fault
   });
   EXPECT_EQ(toy.world.run().end.ns, 1'500'000 + 5'000'000 + 1'000'000);
 }
 
-TEST(WorldFaults, A_fault_that_names_no_node_is_refused_in_words) {
+TEST(WorldFaults, A_fault_on_a_node_that_does_not_exist_is_rejected) {
   WorldOptions options;
   options.faults = {kill(Instant{}, NodeId{9})};
   Toy toy(options, 2, 1, [](WorkerPort& port) { port.sleep(milliseconds(1)); });
   EXPECT_THROW(toy.world.run(), Error);
 }
 
-TEST(WorldFaults, Faults_can_be_injected_while_it_runs) {
-  Toy* all = nullptr;
+TEST(WorldFaults, Faults_can_be_injected_during_a_run) {
+  Toy* running_toy = nullptr;
   Toy toy(exact_options(), 2, 1, [&](WorkerPort& port) {
     if (port.worker() == WorkerId{0}) {
-      all->world.inject(drop_link({}, kA, kB, milliseconds(1)));
+      running_toy->world.inject(drop_link({}, kA, kB, milliseconds(1)));
     }
     port.sleep(milliseconds(10));
   });
-  all = &toy;
+  running_toy = &toy;
   EXPECT_TRUE(toy.world.run().finished);
   EXPECT_EQ(toy.echoes[1]->links, (Texts{"up", "connection lost", "again"}));
 }
 
-TEST(WorldFaults, A_drawn_schedule_ends_without_a_crash_and_the_same_way_each_time) {
+TEST(WorldFaults, A_random_fault_schedule_runs_without_a_crash_and_deterministically) {
   for (uint64_t seed = 0; seed < 100; ++seed) {
     SwizzleOptions swizzled{.nodes = 4, .horizon = milliseconds(30), .longest = milliseconds(8)};
     swizzled.kills = seed % 3;

@@ -13,11 +13,11 @@ using Texts = std::vector<std::string>;
 
 struct ToyCall : Call {
   ToyCall() : Call(StateMachineId::cluster) {}
-  bool over = false;  // ends the job on all nodes
+  bool over = false;  // if set, the call ends the job on all nodes
 };
 
-// Dials all nodes below its own, starts the job once all are there, and ends it when a worker asks
-// for it: node by node, each `spread` later than the one before.
+// Dials all nodes with lower ids, and starts the job once it is connected to all nodes. When a
+// worker asks for it, the job ends on one node after another, at intervals of `spread`.
 class ToyCluster : public StateMachine {
  public:
   ToyCluster(NodeId self, uint32_t nodes, Duration spread)
@@ -34,14 +34,14 @@ class ToyCluster : public StateMachine {
       out.wake_at(StateMachineId::cluster, now, 2);
       if (nodes_ == 1) start(out);
     } else if (auto* up = std::get_if<PeerUp>(&event)) {
-      story.push_back("up " + std::to_string(up->peer.value));
+      history.push_back("up " + std::to_string(up->peer.value));
       if (++up_ == nodes_ - 1) start(out);
     } else if (auto* lost = std::get_if<PeerLost>(&event)) {
-      story.push_back("lost " + std::to_string(lost->peer.value) + ": " + lost->why);
+      history.push_back("lost " + std::to_string(lost->peer.value) + ": " + lost->why);
     } else if (auto* arrived = std::get_if<MessageArrived>(&event)) {
       const Envelope& envelope = arrived->envelope;
       if (envelope.kind == Kind::end) return end(now, out);
-      story.push_back("join " + std::to_string(envelope.from.value));
+      history.push_back("join " + std::to_string(envelope.from.value));
     } else if (auto* posted = std::get_if<CallPosted>(&event)) {
       if (!static_cast<ToyCall*>(posted->call)->over) return;  // never answered
       for (NodeId peer{0}; peer.value < nodes_; ++peer.value) {
@@ -52,7 +52,7 @@ class ToyCluster : public StateMachine {
     }
   }
 
-  Texts story;
+  Texts history;
 
  private:
   void start(Outbox& out) {
@@ -104,13 +104,13 @@ TEST(WorldNodes, Nodes_that_dial_each_other_connect_and_run_the_job) {
   EXPECT_EQ(outcome.over.reason, "as planned");
   EXPECT_EQ(ran.size(), 6u);
   for (const ToyCluster* cluster : job.clusters) {
-    EXPECT_EQ(std::count_if(cluster->story.begin(), cluster->story.end(),
+    EXPECT_EQ(std::count_if(cluster->history.begin(), cluster->history.end(),
                             [](auto& line) { return line.starts_with("up"); }),
               2);
   }
 }
 
-TEST(WorldNodes, What_is_sent_while_dialling_waits_for_the_connection) {
+TEST(WorldNodes, A_message_sent_while_dialling_waits_for_the_connection) {
   for (uint64_t seed = 0; seed < 20; ++seed) {
     WorldOptions options;
     options.seed = seed;
@@ -119,11 +119,11 @@ TEST(WorldNodes, What_is_sent_while_dialling_waits_for_the_connection) {
       end_job(port);
     });
     EXPECT_TRUE(job.world.run().finished);
-    EXPECT_EQ(job.clusters[0]->story, (Texts{"up 1", "join 1"}));
+    EXPECT_EQ(job.clusters[0]->history, (Texts{"up 1", "join 1"}));
   }
 }
 
-TEST(WorldNodes, What_waits_for_the_connection_is_lost_with_the_process_that_sent_it) {
+TEST(WorldNodes, A_message_that_waits_for_a_connection_is_lost_when_its_sender_is_killed) {
   for (uint64_t seed = 0; seed < 20; ++seed) {
     WorldOptions options;
     options.seed = seed;
@@ -138,92 +138,92 @@ TEST(WorldNodes, What_waits_for_the_connection_is_lost_with_the_process_that_sen
     };
     Job job(options, 2, main);
     job.world.run();
-    EXPECT_EQ(job.clusters[0]->story, (Texts{"up 1", "join 1"}));
+    EXPECT_EQ(job.clusters[0]->history, (Texts{"up 1", "join 1"}));
   }
 }
 
-TEST(WorldNodes, A_dial_of_a_node_that_is_gone_is_refused) {
+TEST(WorldNodes, Dialling_a_killed_node_fails) {
   WorldOptions options = exact_options();
   options.start_spread = milliseconds(10);
   options.faults = {kill(Instant{}, NodeId{0})};
   Job job(options, 2, [](WorkerPort&) {});
   const Outcome outcome = job.world.run();
   EXPECT_FALSE(outcome.finished);
-  EXPECT_EQ(job.clusters[1]->story, (Texts{"lost 0: nobody answers at this address"}));
+  EXPECT_EQ(job.clusters[1]->history, (Texts{"lost 0: nobody answers at this address"}));
   EXPECT_EQ(outcome.stuck_reason,
             "nothing more can happen; node 0 was killed; node 1 has not started");
 }
 
-// Node 1 dials node 0, which hangs up at once; node 1 dials again `times`.
-class Phone : public StateMachine {
+// Node 1 dials node 0, which hangs up at once. Node 1 then dials again, up to `times` times.
+class Redialer : public StateMachine {
  public:
-  Phone(NodeId self, int times) : self_(self), times_(times) {}
+  Redialer(NodeId self, int times) : self_(self), times_(times) {}
 
   void on(Event& event, Instant, Outbox& out) override {
     if (std::holds_alternative<TimerFired>(event)) {
       if (self_ == NodeId{1}) out.dial(NodeId{0}, "");
     } else if (auto* up = std::get_if<PeerUp>(&event)) {
-      story.push_back("up");
+      history.push_back("up");
       if (self_ == NodeId{0}) out.hangups.push_back(up->peer);
     } else if (auto* lost = std::get_if<PeerLost>(&event)) {
-      story.push_back(lost->why);
+      history.push_back(lost->why);
       if (times_-- > 0) out.dial(lost->peer, "");
     }
   }
 
-  Texts story;
+  Texts history;
 
  private:
   NodeId self_;
   int times_;
 };
 
-TEST(WorldNodes, When_a_node_hangs_up_the_other_end_hears_of_it_and_may_dial_again) {
+TEST(WorldNodes, When_a_node_hangs_up_the_other_end_is_notified_and_may_dial_again) {
   for (uint64_t seed = 0; seed < 20; ++seed) {
     WorldOptions options;
     options.seed = seed;
     World world(options);
-    std::vector<Phone*> phones;
+    std::vector<Redialer*> redialers;
     for (uint32_t n = 0; n < 2; ++n) {
       auto core = std::make_unique<NodeCore>(NodeId{n});
-      auto phone = std::make_unique<Phone>(NodeId{n}, 2);
-      phones.push_back(phone.get());
-      core->add(StateMachineId::cluster, std::move(phone));
+      auto redialer = std::make_unique<Redialer>(NodeId{n}, 2);
+      redialers.push_back(redialer.get());
+      core->add(StateMachineId::cluster, std::move(redialer));
       world.add_node(std::move(core), [](WorkerPort&) {});
     }
     world.run();
-    EXPECT_EQ(phones[0]->story, (Texts{"up", "up", "up"}));
-    // The node that is hung up on may never hear that the link was up.
-    std::erase(phones[1]->story, "up");
-    EXPECT_EQ(phones[1]->story, (Texts{"it hung up", "it hung up", "it hung up"}));
+    EXPECT_EQ(redialers[0]->history, (Texts{"up", "up", "up"}));
+    // The node that is hung up on may never learn that the link was up.
+    std::erase(redialers[1]->history, "up");
+    EXPECT_EQ(redialers[1]->history, (Texts{"it hung up", "it hung up", "it hung up"}));
   }
 }
 
-TEST(WorldNodes, One_that_is_absent_at_the_start_may_come_later) {
+TEST(WorldNodes, A_node_that_is_absent_at_the_start_can_be_started_later) {
   WorldOptions options;
   options.faults = {restart(Instant{milliseconds(3).ns}, NodeId{1})};
-  int born = 0;
+  int restarts = 0;
   options.reborn = [&](NodeId node) {
-    ++born;
+    ++restarts;
     auto core = std::make_unique<NodeCore>(node);
-    core->add(StateMachineId::cluster, std::make_unique<Phone>(node, 0));
+    core->add(StateMachineId::cluster, std::make_unique<Redialer>(node, 0));
     return std::pair(std::move(core), std::function<void(WorkerPort&)>([](WorkerPort&) {}));
   };
   World world(options);
   auto core = std::make_unique<NodeCore>(NodeId{0});
-  auto phone = std::make_unique<Phone>(NodeId{0}, 0);
-  const Phone& here = *phone;
-  core->add(StateMachineId::cluster, std::move(phone));
+  auto redialer = std::make_unique<Redialer>(NodeId{0}, 0);
+  const Redialer& node_0 = *redialer;
+  core->add(StateMachineId::cluster, std::move(redialer));
   world.add_node(std::move(core), [](WorkerPort&) {});
   world.add_absent();
   world.run();
-  EXPECT_EQ(born, 1);
-  EXPECT_EQ(here.story, Texts{"up"});
+  EXPECT_EQ(restarts, 1);
+  EXPECT_EQ(node_0.history, Texts{"up"});
 }
 
 TEST(WorldNodes, When_the_job_is_over_all_workers_are_released_with_its_reason) {
   Texts released;
-  bool never_done = false;
+  bool ran_to_end = false;
   Job job({}, 2, [&](WorkerPort& port) {
     if (port.worker() == WorkerId{0}) {
       port.sleep(milliseconds(5));
@@ -244,12 +244,12 @@ TEST(WorldNodes, When_the_job_is_over_all_workers_are_released_with_its_reason) 
       EXPECT_THROW(port.spend(milliseconds(1)), JobEnded);
       throw;
     }
-    never_done = true;
+    ran_to_end = true;
   });
   const Outcome outcome = job.world.run();
   EXPECT_TRUE(outcome.finished) << outcome.stuck_reason;
   EXPECT_LT(outcome.end.ns, 10'000'000);
-  EXPECT_FALSE(never_done);
+  EXPECT_FALSE(ran_to_end);
   std::sort(released.begin(), released.end());
   EXPECT_EQ(released, (Texts{"0 went on", "as planned", "as planned", "as planned"}));
 }
@@ -264,7 +264,7 @@ TEST(WorldNodes, A_node_whose_job_continues_learns_after_a_while_that_its_peer_h
       seconds(3));
   const Outcome outcome = job.world.run();
   EXPECT_TRUE(outcome.finished);
-  EXPECT_EQ(job.clusters[1]->story.back(), "lost 0: it left: its job is over");
+  EXPECT_EQ(job.clusters[1]->history.back(), "lost 0: it left: its job is over");
   EXPECT_GT(outcome.end.ns, 3'000'000'000);
 }
 
@@ -278,18 +278,18 @@ TEST(WorldNodes, A_killed_node_is_not_waited_for_at_the_end) {
   });
   const Outcome outcome = job.world.run();
   EXPECT_TRUE(outcome.finished) << outcome.stuck_reason;
-  EXPECT_EQ(job.clusters[0]->story.back(), "lost 2: connection closed by the other end");
+  EXPECT_EQ(job.clusters[0]->history.back(), "lost 2: connection closed by the other end");
 }
 
-TEST(WorldNodes, Lines_of_the_machines_reach_the_log_with_node_and_time) {
+TEST(WorldNodes, Log_lines_reach_the_log_callback_with_the_id_of_their_node) {
   Texts lines;
   WorldOptions options;
   options.log = [&](Instant, NodeId node, Level, std::string_view text) {
     lines.push_back(std::to_string(node.value) + ": " + std::string(text));
   };
   Job job(options, 1, [](WorkerPort& port) {
-    struct Nowhere : Call {
-      Nowhere() : Call(StateMachineId::average) {}
+    struct UnhandledCall : Call {
+      UnhandledCall() : Call(StateMachineId::average) {}
     } call;
     port.post(call);
     port.sleep(milliseconds(1));

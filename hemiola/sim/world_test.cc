@@ -38,7 +38,7 @@ TEST(World, Workers_get_their_answers_and_the_job_ends) {
   EXPECT_GT(outcome.end.ns, 0);
 }
 
-TEST(World, The_same_seed_gives_the_same_run_and_another_seed_another) {
+TEST(World, The_same_seed_gives_the_same_run_and_different_seeds_give_different_runs) {
   std::set<uint64_t> hashes;
   for (uint64_t seed = 0; seed < 20; ++seed) {
     WorldOptions options;
@@ -75,7 +75,7 @@ TEST(World, Time_is_the_sum_of_latency_and_work_in_a_simple_case) {
   EXPECT_NEAR(static_cast<double>((computed - answered).ns), 3'000'000, 40);
 }
 
-TEST(World, Bandwidth_and_the_loops_own_work_take_time) {
+TEST(World, Transmission_and_message_handling_in_the_event_loop_take_time) {
   WorldOptions options = exact_options();
   options.network.link_bytes_per_second = 1e6;
   options.loop_cost_per_message = microseconds(10);
@@ -85,12 +85,12 @@ TEST(World, Bandwidth_and_the_loops_own_work_take_time) {
     port.sleep(milliseconds(1));
     const Instant start = port.now();
     EchoCall call(NodeId{1}, 7);
-    call.padding = 84;  // so 100 bytes; 16 come back
+    call.padding = 84;  // the request then has 100 bytes, and the answer has 16
     port.call(call);
     answered = Instant{(port.now() - start).ns};
   });
   EXPECT_TRUE(toy.world.run().finished);
-  // The parts: call, send, link, receive, send, link, receive.
+  // The terms are the microseconds for: call, send, link, receive, send, link, receive.
   EXPECT_NEAR(static_cast<double>(answered.ns), (10 + 10 + 200 + 10 + 10 + 116 + 10) * 1e3, 60);
 }
 
@@ -136,7 +136,7 @@ TEST(World, Different_seeds_interleave_two_senders_differently) {
   EXPECT_GT(orders.size(), 8u);
 }
 
-TEST(World, A_call_that_failed_throws_its_error_as_the_callers_mistake) {
+TEST(World, A_failed_call_throws_an_Error_in_the_calling_worker) {
   std::string what;
   Toy toy({}, 1, 1, [&](WorkerPort& port) {
     EchoCall call(NodeId{0}, 1);
@@ -151,7 +151,7 @@ TEST(World, A_call_that_failed_throws_its_error_as_the_callers_mistake) {
   EXPECT_EQ(what, "refused");
 }
 
-TEST(World, A_workers_exception_leaves_run_and_the_others_are_unwound) {
+TEST(World, An_exception_in_a_worker_propagates_from_run_and_unwinds_the_other_workers) {
   int unwound = 0;
   Toy toy({}, 2, 2, [&](WorkerPort& port) {
     if (port.worker() == WorkerId{1}) {
@@ -174,7 +174,7 @@ TEST(World, A_workers_exception_leaves_run_and_the_others_are_unwound) {
   EXPECT_EQ(unwound, 3);
 }
 
-TEST(World, A_deadlock_is_reported_with_who_waits_where) {
+TEST(World, A_deadlock_report_says_which_worker_waits_for_which_state_machine) {
   WorldOptions options;
   options.faults = {cut_one_way(Instant{}, NodeId{0}, NodeId{1}, kWithoutEnd)};
   int unwound = 0;
@@ -214,7 +214,7 @@ TEST(World, The_deadline_and_the_limit_of_events_end_a_run) {
   EXPECT_TRUE(outcome.stuck_reason.starts_with("the limit of events")) << outcome.stuck_reason;
 }
 
-TEST(World, A_loop_on_the_clock_comes_to_an_end) {
+TEST(World, A_busy_loop_that_polls_the_clock_terminates) {
   Toy toy({}, 1, 2, [](WorkerPort& port) {
     const Instant end = port.now() + milliseconds(2);
     while (port.now() < end) {
@@ -223,7 +223,7 @@ TEST(World, A_loop_on_the_clock_comes_to_an_end) {
   EXPECT_TRUE(toy.world.run().finished);
 }
 
-TEST(World, A_world_that_never_ran_is_dropped_quietly) {
+TEST(World, Destroying_a_world_that_never_ran_does_not_run_its_workers) {
   Toy toy({}, 3, 2, [](WorkerPort&) { FAIL(); });
 }
 
@@ -237,7 +237,7 @@ TEST(World, A_check_after_each_event_can_stop_the_run) {
   EXPECT_EQ(events, 20);
 }
 
-TEST(World, Counters_tell_what_each_node_sent) {
+TEST(World, Counters_record_the_messages_and_bytes_of_each_node) {
   WorldOptions options;
   options.network.frame_bytes = 10;
   Toy toy(options, 2, 1, [](WorkerPort& port) {
@@ -253,7 +253,7 @@ TEST(World, Counters_tell_what_each_node_sent) {
   EXPECT_EQ(toy.world.counters(NodeId{1}).bytes_sent, 26u);
 }
 
-TEST(World, A_slow_computer_takes_longer_and_a_trace_can_be_read) {
+TEST(World, A_slow_computer_takes_longer_and_the_trace_shows_it) {
   WorldOptions options = exact_options();
   options.record_trace = true;
   options.computer.speeds = {1, 0.5};
@@ -264,7 +264,7 @@ TEST(World, A_slow_computer_takes_longer_and_a_trace_can_be_read) {
   EXPECT_NE(text.find("      2000.000  n1    returned    w1\n"), std::string::npos) << text;
 }
 
-TEST(World, Setting_up_a_world_is_cheap) {
+TEST(World, Many_worlds_run_to_completion_and_the_time_per_world_is_reported) {
   const auto start = std::chrono::steady_clock::now();
   for (uint64_t seed = 0; seed < 200; ++seed) {
     WorldOptions options;

@@ -12,7 +12,7 @@
 namespace hemiola::steps {
 namespace {
 
-// Normally distributed values whose sizes range over twelve powers of ten.
+// Normally distributed values whose magnitudes range over twelve powers of ten.
 std::vector<float> spread_values(Random& random, size_t count) {
   std::vector<float> values(count);
   for (float& value : values) {
@@ -53,7 +53,7 @@ TEST(Accumulator, Every_instruction_set_truncates_to_the_same_integers) {
   }
 }
 
-TEST(Accumulator, The_mean_does_not_depend_on_the_order_and_is_as_good_as_one_in_doubles) {
+TEST(Accumulator, The_mean_is_independent_of_the_order_and_as_accurate_as_a_sum_of_doubles) {
   Random random(2);
   std::vector<std::vector<float>> terms;
   for (int i = 0; i < 32; ++i) terms.push_back(spread_values(random, 500));
@@ -75,7 +75,7 @@ TEST(Accumulator, The_largest_values_that_fit_do_not_overflow_the_sum) {
   }
 }
 
-TEST(Range, A_repeated_step_always_fits) {
+TEST(Range, The_range_around_an_exponent_always_fits_that_exponent) {
   for (Exponent largest = 1; largest < kNotFinite; ++largest) {
     EXPECT_TRUE(Range::around(largest).fits(largest, 1 << 20)) << largest;
   }

@@ -37,7 +37,7 @@ TEST_F(LocalPlannerTest, A_node_without_the_model_gets_no_shares) {
   EXPECT_EQ(sizes_[0], (Sizes{3, 0, 3}));
 }
 
-TEST_F(LocalPlannerTest, A_pause_follows_a_step_that_nobody_has_passed_and_serves_all_who_ask) {
+TEST_F(LocalPlannerTest, A_pause_comes_after_a_step_no_node_has_passed_and_serves_all_requests) {
   begin(0, 0);
   begin(1, 0, true);
   begin(0, 1);
@@ -49,7 +49,7 @@ TEST_F(LocalPlannerTest, A_pause_follows_a_step_that_nobody_has_passed_and_serve
   EXPECT_EQ(pause_at_, 4 + LocalPlanner::kLookAhead);
 }
 
-TEST(Share, The_shares_of_a_step_cover_it_also_if_it_has_another_size) {
+TEST(Share, Shares_still_cover_a_step_that_has_a_different_number_of_micro_batches) {
   for (const uint32_t size : {1u, 5u, 6u, 13u}) {
     uint32_t covered = 0;
     for (const Share share : {Share{0, 1, 6}, Share{1, 4, 6}, Share{4, 6, 6}}) {

@@ -9,7 +9,7 @@ constexpr NodeId kFirst{0}, kSecond{1};
 
 Instant at_ms(int64_t ms) { return Instant{} + milliseconds(ms); }
 
-// Both nodes have computed one of four micro-batches in 10 ms, and have begun the other two.
+// A step has four micro-batches. Each node has computed one in 10 ms, and has begun another.
 class TwoNodes : public testing::Test {
  protected:
   TwoNodes() {
@@ -26,7 +26,7 @@ class TwoNodes : public testing::Test {
   MicroBatchScheduler::Decisions first_;
 };
 
-TEST_F(TwoNodes, A_node_is_told_what_it_will_get_in_this_step_and_the_next) {
+TEST_F(TwoNodes, An_assignment_lists_the_upcoming_micro_batches_of_this_step_and_the_next) {
   std::vector<std::pair<uint32_t, uint32_t>> upcoming;
   for (const auto& next : first_.assignments[1].second.upcoming) {
     upcoming.emplace_back(next.steps_ahead, next.index);
@@ -52,8 +52,7 @@ TEST_F(TwoNodes, A_claim_for_an_earlier_step_is_refused) {
   EXPECT_FALSE(scheduler_.claim(kSecond, 0, 3, at_ms(50)));
 }
 
-TEST(MicroBatchScheduler,
-     A_slow_node_leaves_the_last_micro_batch_to_a_fast_one_unless_that_stalls) {
+TEST(MicroBatchScheduler, The_last_micro_batch_is_kept_for_a_fast_node_unless_that_node_stalls) {
   MicroBatchScheduler scheduler(2);
   scheduler.open(0, std::vector<bool>(4));
   scheduler.set_idle(kFirst);
@@ -68,8 +67,8 @@ TEST(MicroBatchScheduler,
   EXPECT_FALSE(scheduler.assign(at_ms(60)).assignments.empty());
 }
 
-// Both nodes have computed one of ten micro-batches in 10 ms, and got the rest of their shares at
-// once. The first has finished these.
+// A step has ten micro-batches. Each node has computed one in 10 ms, and has received the rest of
+// its share as a lease. The first node has finished its lease.
 class TwoLeases : public testing::Test {
  protected:
   TwoLeases() {
@@ -87,13 +86,13 @@ class TwoLeases : public testing::Test {
   MicroBatchScheduler scheduler_{2, seconds(1)};
 };
 
-TEST_F(TwoLeases, Only_the_holder_may_add_their_micro_batches) {
+TEST_F(TwoLeases, Only_the_holder_of_a_lease_may_claim_its_micro_batches) {
   EXPECT_FALSE(scheduler_.claim(kFirst, 0, 7, at_ms(50)));
   EXPECT_FALSE(scheduler_.claim(kFirst, 0, 9, at_ms(50)));
   EXPECT_TRUE(scheduler_.claim(kSecond, 0, 9, at_ms(50)));
 }
 
-TEST_F(TwoLeases, An_idle_node_takes_over_all_that_a_stalled_one_has_not_added) {
+TEST_F(TwoLeases, An_idle_node_takes_over_the_unfinished_micro_batches_of_a_stalled_node) {
   const auto waiting = scheduler_.assign(at_ms(50));
   EXPECT_TRUE(waiting.revocations.empty());
   Instant now = waiting.ask_again.value();

@@ -11,7 +11,7 @@ namespace {
 
 using test::TempFolder;
 
-TEST(CheckpointFolder, Checkpoints_are_numbered_and_others_names_are_nobodys_business) {
+TEST(CheckpointFolder, Checkpoints_are_listed_by_number_and_other_folders_are_ignored) {
   const TempFolder folder;
   for (const char* name : {"ckpt-000002", "ckpt-000010", "ckpt-x", "ckpt-", "ckpt-0", "model"}) {
     std::filesystem::create_directory(folder.path(name));
@@ -25,7 +25,7 @@ TEST(CheckpointFolder, Checkpoints_are_numbered_and_others_names_are_nobodys_bus
   EXPECT_EQ(checkpoint_name(11), "ckpt-000011");
 }
 
-TEST(CheckpointFolder, A_run_its_checkpoints_and_one_of_them_can_be_meant) {
+TEST(CheckpointFolder, A_path_may_name_a_run_its_checkpoint_folder_or_one_checkpoint) {
   const TempFolder folder;
   CheckpointedJob job(folder.path("run/checkpoints"), 1);
   job.whole_epoch();
@@ -43,7 +43,7 @@ TEST(CheckpointFolder, A_run_its_checkpoints_and_one_of_them_can_be_meant) {
             "there is no folder " + folder.path("none"));
 }
 
-TEST(CheckpointFolder, What_goes_is_ours_and_nothing_else) {
+TEST(CheckpointFolder, Removing_a_checkpoint_keeps_files_that_do_not_belong_to_it) {
   const TempFolder folder;
   CheckpointedJob job(folder.path("c"), 2);
   job.whole_epoch();
@@ -52,20 +52,19 @@ TEST(CheckpointFolder, What_goes_is_ours_and_nothing_else) {
   EXPECT_EQ(names_in(folder.path("c/ckpt-000001")), std::vector<std::string>{"notes.txt"});
 }
 
-TEST(CheckpointFolder, Those_without_a_manifest_go_and_do_not_count_as_kept) {
+TEST(CheckpointFolder, Checkpoints_without_a_manifest_are_removed_and_do_not_count_as_kept) {
   const TempFolder folder;
   for (const char* name : {"1", "2", "3", "4"}) {
     std::filesystem::create_directory(folder.path("ckpt-" + std::string(name)));
   }
-  for (const char* whole : {"1", "2", "4"}) {
-    folder.write("ckpt-" + std::string(whole) + "/manifest.json", "{}");
+  for (const char* complete : {"1", "2", "4"}) {
+    folder.write("ckpt-" + std::string(complete) + "/manifest.json", "{}");
   }
   remove_old(folder.path(""), 4, 2, disk());
   EXPECT_EQ(names_in(folder.path("")), (std::vector<std::string>{"ckpt-2", "ckpt-4"}));
 }
 
-TEST(CheckpointFolder,
-     What_was_passed_over_when_the_run_was_resumed_is_not_kept_in_place_of_good_ones) {
+TEST(CheckpointFolder, A_checkpoint_known_to_be_damaged_is_not_kept_in_place_of_a_good_one) {
   const TempFolder folder;
   for (const std::string name : {"1", "2", "3", "4"}) {
     std::filesystem::create_directory(folder.path("ckpt-" + name));
@@ -75,7 +74,7 @@ TEST(CheckpointFolder,
   EXPECT_EQ(names_in(folder.path("")), (std::vector<std::string>{"ckpt-2", "ckpt-4"}));
 }
 
-TEST(CheckpointFolder, Folders_are_made_with_those_above_them) {
+TEST(CheckpointFolder, Folders_are_created_together_with_their_parents) {
   const TempFolder folder;
   make_folders(folder.path("a/b/c"), disk());
   EXPECT_TRUE(std::filesystem::is_directory(folder.path("a/b/c")));

@@ -7,7 +7,7 @@
 namespace hemiola {
 namespace {
 
-TEST(CheckpointEvery, Epochs_and_times_are_understood) {
+TEST(CheckpointEvery, Intervals_in_epochs_and_in_time_are_parsed) {
   EXPECT_TRUE(parse_every("none").never());
   EXPECT_TRUE(parse_every("0").never());
   EXPECT_EQ(parse_every("1 epoch"), (CheckpointEvery{1, 0}));
@@ -22,11 +22,11 @@ TEST(CheckpointEvery, Epochs_and_times_are_understood) {
   }
 }
 
-TEST(CheckpointEvery, What_is_neither_is_refused_with_what_would_be_right) {
+TEST(CheckpointEvery, An_invalid_interval_is_rejected_with_a_valid_example) {
   for (const char* text : {"", "often", "-1 epoch", "1.5 epochs", "30 sec", "1e30", "nan"}) {
-    const std::string said = refusal_of([&] { parse_every(text); });
-    EXPECT_TRUE(said.starts_with("checkpoint.every = \"")) << said;
-    EXPECT_NE(said.find("\"30 s\""), std::string::npos) << said;
+    const std::string message = refusal_of([&] { parse_every(text); });
+    EXPECT_TRUE(message.starts_with("checkpoint.every = \"")) << message;
+    EXPECT_NE(message.find("\"30 s\""), std::string::npos) << message;
   }
 }
 

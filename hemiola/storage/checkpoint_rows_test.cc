@@ -20,9 +20,9 @@ class CheckpointRowsTest : public testing::Test {
 
   CheckpointRows rows(std::vector<uint32_t> begun, const std::string& resumed = "") {
     return {folder_.path("c"), std::move(begun), resumed, CheckpointedJob::data(),
-            [this](Level, const std::string& line) { said_.push_back(line); }};
+            [this](Level, const std::string& line) { logged_.push_back(line); }};
   }
-  static float first(CheckpointRows& rows, uint32_t key) {
+  static float first_value(CheckpointRows& rows, uint32_t key) {
     std::vector<float> row(5);
     EXPECT_TRUE(rows.fill(TableId{0}, Key{key}, row));
     return row[0];
@@ -35,37 +35,37 @@ class CheckpointRowsTest : public testing::Test {
 
   TempFolder folder_;
   CheckpointedJob job_;
-  std::vector<std::string> said_;
+  std::vector<std::string> logged_;
 };
 
-TEST_F(CheckpointRowsTest, Rows_come_from_the_newest_that_any_node_knows) {
-  CheckpointRows knows = rows(job_.checkpoints[0]->begun());
-  EXPECT_EQ(knows.newest(), 3U);
-  CheckpointRows came_later = rows({});
-  EXPECT_EQ(came_later.newest(), 0U);
-  EXPECT_EQ(came_later.open(3),
+TEST_F(CheckpointRowsTest, Rows_come_from_the_newest_checkpoint_that_any_node_knows) {
+  CheckpointRows original_node = rows(job_.checkpoints[0]->begun());
+  EXPECT_EQ(original_node.newest(), 3U);
+  CheckpointRows joined_node = rows({});
+  EXPECT_EQ(joined_node.newest(), 0U);
+  EXPECT_EQ(joined_node.open(3),
             "the checkpoint of epoch 3 (" + folder_.path("c/ckpt-000003") + ")");
-  EXPECT_EQ(first(came_later, 7), CheckpointedJob::value(7, 3));
-  came_later.close();
-  EXPECT_TRUE(said_.empty());
+  EXPECT_EQ(first_value(joined_node, 7), CheckpointedJob::value(7, 3));
+  joined_node.close();
+  EXPECT_TRUE(logged_.empty());
 }
 
-TEST_F(CheckpointRowsTest, One_that_is_still_being_written_does_not_count) {
+TEST_F(CheckpointRowsTest, A_checkpoint_that_is_still_being_written_is_ignored) {
   std::filesystem::remove(folder_.path("c/ckpt-000003/manifest.json"));
   EXPECT_EQ(rows({1, 2, 3}).newest(), 2U);
 }
 
-TEST_F(CheckpointRowsTest, What_is_damaged_is_said_and_the_one_before_it_is_taken) {
+TEST_F(CheckpointRowsTest, A_damaged_checkpoint_is_reported_and_the_previous_one_is_used) {
   damage("c/ckpt-000003/words.1.safetensors");
   CheckpointRows source = rows({1, 2, 3});
   EXPECT_EQ(source.open(source.newest()),
             "the checkpoint of epoch 2 (" + folder_.path("c/ckpt-000002") + ")");
-  EXPECT_EQ(first(source, 4), CheckpointedJob::value(4, 2));
-  ASSERT_EQ(said_.size(), 1U);
-  EXPECT_NE(said_[0].find("words.1.safetensors is damaged"), std::string::npos) << said_[0];
+  EXPECT_EQ(first_value(source, 4), CheckpointedJob::value(4, 2));
+  ASSERT_EQ(logged_.size(), 1U);
+  EXPECT_NE(logged_[0].find("words.1.safetensors is damaged"), std::string::npos) << logged_[0];
 }
 
-TEST_F(CheckpointRowsTest, Another_run_in_the_same_folder_is_left_alone) {
+TEST_F(CheckpointRowsTest, Checkpoints_of_another_run_in_the_same_folder_are_not_used) {
   CheckpointedJob other(folder_.path("c"), 2);
   EXPECT_EQ(rows(other.checkpoints[0]->begun()).newest(), 0U);
   EXPECT_EQ(rows({}).open(0), "");
@@ -77,7 +77,7 @@ TEST_F(CheckpointRowsTest, Another_run_in_the_same_folder_is_left_alone) {
   EXPECT_EQ(source.open(4), "");
 }
 
-TEST_F(CheckpointRowsTest, Ancestors_are_recognised_after_their_passes_are_forgotten) {
+TEST_F(CheckpointRowsTest, Earlier_checkpoints_are_recognised_after_their_passes_are_forgotten) {
   const auto epoch_with_restart_point = [](CheckpointedJob& job, const std::string& record) {
     job.progress_log.add(RestartPoint{0, 0, "", ""});
     job.progress_log.add(RestartPoint{0, job.progress_log.pass(), "", record});
@@ -97,11 +97,11 @@ TEST_F(CheckpointRowsTest, Ancestors_are_recognised_after_their_passes_are_forgo
   EXPECT_EQ(rows({6}).open(6).find("ckpt-000004"), std::string::npos);
 }
 
-TEST_F(CheckpointRowsTest, Before_a_run_has_written_one_there_is_the_one_that_it_continues_from) {
+TEST_F(CheckpointRowsTest, The_resumed_checkpoint_is_used_until_the_run_has_written_its_own) {
   CheckpointRows source = rows({}, folder_.path("c/ckpt-000002"));
   EXPECT_EQ(source.newest(), 0U);
   EXPECT_EQ(source.open(0), "the checkpoint of epoch 2 (" + folder_.path("c/ckpt-000002") + ")");
-  EXPECT_EQ(first(source, 1), CheckpointedJob::value(1, 2));
+  EXPECT_EQ(first_value(source, 1), CheckpointedJob::value(1, 2));
 }
 
 }  // namespace

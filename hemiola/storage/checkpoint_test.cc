@@ -26,8 +26,8 @@ std::vector<uint32_t> sequences(const std::string& folder) {
   return found;
 }
 
-// Expects all rows, all with the values of the manifest's epoch.
-void expect_one_generation(const GoodCheckpoint& good) {
+// Expects that the checkpoint has every row, with the values of the manifest's epoch.
+void expect_rows_of_one_epoch(const GoodCheckpoint& good) {
   const CheckpointReader reader(good);
   const Manifest& m = good.manifest;
   EXPECT_EQ(m.progress_log->pass(), 2 * m.epoch());
@@ -41,7 +41,7 @@ void expect_one_generation(const GoodCheckpoint& good) {
   }
 }
 
-TEST(Checkpoint, Every_epoch_leaves_one_and_the_last_two_are_kept) {
+TEST(Checkpoint, Every_epoch_writes_a_checkpoint_and_the_last_two_are_kept) {
   for (const uint32_t nodes : {1U, 2U, 5U}) {
     const TempFolder folder;
     const std::string place = folder.path("run/checkpoints");
@@ -53,7 +53,7 @@ TEST(Checkpoint, Every_epoch_leaves_one_and_the_last_two_are_kept) {
       EXPECT_EQ(good->manifest.epoch(), e);
       EXPECT_EQ(good->manifest.nodes, nodes);
       EXPECT_EQ(good->manifest.examples, 10U);
-      expect_one_generation(*good);
+      expect_rows_of_one_epoch(*good);
     }
     EXPECT_EQ(sequences(place), (std::vector<uint32_t>{3, 4}));
     // Temporary files are gone.
@@ -64,7 +64,7 @@ TEST(Checkpoint, Every_epoch_leaves_one_and_the_last_two_are_kept) {
   }
 }
 
-TEST(Checkpoint, They_are_taken_as_often_as_was_asked_and_behind_the_last_epoch) {
+TEST(Checkpoint, Checkpoints_are_taken_at_the_given_interval_and_after_the_last_epoch) {
   const TempFolder folder;
   CheckpointedJob job(folder.path("c"), 2, disk(), {.every = {.epochs = 2}, .keep = 9});
   for (uint32_t e = 1; e <= 5; ++e) {
@@ -78,18 +78,18 @@ TEST(Checkpoint, They_are_taken_as_often_as_was_asked_and_behind_the_last_epoch)
   EXPECT_EQ(epochs, (std::vector<uint32_t>{2, 4, 5}));
 }
 
-TEST(Checkpoint, By_time_the_first_end_of_an_epoch_after_it_counts) {
+TEST(Checkpoint, With_a_time_interval_a_checkpoint_is_taken_at_the_next_end_of_an_epoch) {
   const TempFolder folder;
   CheckpointedJob job(folder.path("c"), 2, disk(), {.every = {.seconds = 2.5}, .keep = 9});
-  std::vector<size_t> there;
+  std::vector<size_t> counts;
   for (uint32_t e = 1; e <= 7; ++e) {
     job.whole_epoch();
-    there.push_back(checkpoints_in(folder.path("c")).size());
+    counts.push_back(checkpoints_in(folder.path("c")).size());
   }
-  EXPECT_EQ(there, (std::vector<size_t>{0, 0, 1, 1, 1, 2, 2}));
+  EXPECT_EQ(counts, (std::vector<size_t>{0, 0, 1, 1, 1, 2, 2}));
 }
 
-TEST(Checkpoint, Where_a_node_has_a_folder_of_its_own_none_is_written_and_a_line_says_so_once) {
+TEST(Checkpoint, Without_a_shared_folder_nothing_is_written_and_the_reason_is_logged_once) {
   const TempFolder folder;
   CheckpointedJob job(folder.path("a"), 3);
   CheckpointOptions other = job.options;
@@ -117,7 +117,7 @@ TEST(Checkpoint, Training_continues_while_a_slow_disk_writes) {
   const auto begun = steady_clock::now();
   job.epoch();
   const auto blocked = steady_clock::now() - begun;
-  job.epoch();  // has no checkpoint: the last is still being written
+  job.epoch();  // takes no checkpoint, because the previous one is still being written
   job.settle();
   const auto written = steady_clock::now() - begun;
   EXPECT_GT(written, std::chrono::milliseconds(4 * 40)) << "the disk was not slow";
@@ -131,7 +131,7 @@ TEST(Checkpoint, Training_continues_while_a_slow_disk_writes) {
   EXPECT_EQ(good->manifest.epoch(), 2U);
 }
 
-TEST(Checkpoint, None_is_taken_where_none_was_asked_for) {
+TEST(Checkpoint, No_checkpoint_is_taken_if_no_interval_is_set) {
   const TempFolder folder;
   CheckpointedJob job(folder.path("c"), 2, disk(), {.every = {}});
   job.epoch(true);
@@ -142,7 +142,7 @@ TEST(Checkpoint, None_is_taken_where_none_was_asked_for) {
 // earlier one than before the crash.
 class Crash : public testing::TestWithParam<uint32_t> {};
 
-uint64_t calls_of_one_generation(uint32_t nodes) {
+uint64_t disk_calls_per_checkpoint(uint32_t nodes) {
   const TempFolder folder;
   const FaultyDisk faulty({});
   CheckpointedJob job(folder.path("c"), nodes, faulty);
@@ -150,32 +150,32 @@ uint64_t calls_of_one_generation(uint32_t nodes) {
   return faulty.calls();
 }
 
-TEST_P(Crash, At_every_write_boundary_a_good_checkpoint_loads) {
+TEST_P(Crash, A_good_checkpoint_loads_after_a_crash_at_any_disk_call) {
   const uint32_t nodes = GetParam();
-  const uint64_t calls = calls_of_one_generation(nodes) + 12;  // includes the removal of old ones
-  bool old_one = false, new_one = false;
+  const uint64_t calls = disk_calls_per_checkpoint(nodes) + 12;  // includes the removal of old ones
+  bool loaded_old = false, loaded_new = false;
   for (uint64_t at = 0; at < calls; ++at) {
     for (uint64_t seed = 0; seed < 2; ++seed) {
       const TempFolder folder;
-      const FaultyDisk calm({});
-      CheckpointedJob job(folder.path("c"), nodes, calm);
+      const FaultyDisk fault_free({});
+      CheckpointedJob job(folder.path("c"), nodes, fault_free);
       job.whole_epoch();
       job.whole_epoch();
       const FaultyDisk faulty({.at = at, .fault = Fault::crash, .seed = seed});
       CheckpointOptions options = job.options;
       options.short_patience_seconds = options.patience_seconds = 0.003;
-      CheckpointedJob then(folder.path("c"), nodes, faulty, options);
-      then.progress_log = job.progress_log;
-      then.epoch();
-      for (const auto& c : then.checkpoints) c->finish(false);
+      CheckpointedJob faulty_job(folder.path("c"), nodes, faulty, options);
+      faulty_job.progress_log = job.progress_log;
+      faulty_job.epoch();
+      for (const auto& c : faulty_job.checkpoints) c->finish(false);
       if (seed > 0) faulty.lose_power();
       const auto good = newest(folder.path("c"));
       ASSERT_TRUE(good) << at;
-      expect_one_generation(*good);
+      expect_rows_of_one_epoch(*good);
       ASSERT_GE(good->manifest.epoch(), 2U) << at;
-      (good->manifest.epoch() == 2 ? old_one : new_one) = true;
+      (good->manifest.epoch() == 2 ? loaded_old : loaded_new) = true;
       // The next run writes its checkpoints beside what the crash left, and removes that.
-      CheckpointedJob next(folder.path("c"), nodes, calm);
+      CheckpointedJob next(folder.path("c"), nodes, fault_free);
       next.progress_log = *good->manifest.progress_log;
       next.whole_epoch();
       next.whole_epoch();
@@ -184,35 +184,35 @@ TEST_P(Crash, At_every_write_boundary_a_good_checkpoint_loads) {
       ASSERT_EQ(sequences(folder.path("c")).size(), 2U) << at;
     }
   }
-  EXPECT_TRUE(old_one && new_one);
+  EXPECT_TRUE(loaded_old && loaded_new);
 }
 
-TEST_P(Crash, Every_call_that_fails_costs_a_warning_and_no_more) {
+TEST_P(Crash, A_full_disk_at_any_call_causes_only_a_warning_and_leaves_a_good_checkpoint) {
   const uint32_t nodes = GetParam();
-  const uint64_t calls = calls_of_one_generation(nodes);
+  const uint64_t calls = disk_calls_per_checkpoint(nodes);
   for (const Fault fault : {Fault::full, Fault::stays_full}) {
     for (uint64_t at = 0; at < calls; ++at) {
       const TempFolder folder;
-      const FaultyDisk calm({});
-      CheckpointedJob job(folder.path("c"), nodes, calm);
+      const FaultyDisk fault_free({});
+      CheckpointedJob job(folder.path("c"), nodes, fault_free);
       job.whole_epoch();
       const FaultyDisk faulty({.at = at, .fault = fault});
       CheckpointOptions options = job.options;
       options.patience_seconds = 0.01;
-      CheckpointedJob then(folder.path("c"), nodes, faulty, options);
-      then.progress_log = job.progress_log;
-      then.whole_epoch();
-      const CheckpointTotals totals = then.checkpoints[0]->totals();
+      CheckpointedJob faulty_job(folder.path("c"), nodes, faulty, options);
+      faulty_job.progress_log = job.progress_log;
+      faulty_job.whole_epoch();
+      const CheckpointTotals totals = faulty_job.checkpoints[0]->totals();
       const auto good = newest(folder.path("c"));
       ASSERT_TRUE(good) << at;
-      expect_one_generation(*good);
+      expect_rows_of_one_epoch(*good);
       // If every call fails from now on, the failed checkpoint cannot be removed either.
       if (totals.written == 1 || fault == Fault::full) {
         EXPECT_EQ(good->manifest.epoch(), totals.written + 1) << at;
       }
       EXPECT_EQ(totals.written + totals.failed, 1U) << at;
-      EXPECT_TRUE(totals.failed == 0 || !then.said.empty()) << at;
-      for (const std::string& line : then.said) {
+      EXPECT_TRUE(totals.failed == 0 || !faulty_job.said.empty()) << at;
+      for (const std::string& line : faulty_job.said) {
         EXPECT_TRUE(
             line.starts_with("the checkpoint of epoch 2 was not written, training goes on: "))
             << line;
@@ -223,7 +223,7 @@ TEST_P(Crash, Every_call_that_fails_costs_a_warning_and_no_more) {
 
 INSTANTIATE_TEST_SUITE_P(Nodes, Crash, testing::Values(1U, 3U));
 
-TEST(Checkpoint, One_that_is_damaged_is_reported_in_a_line_and_the_one_before_it_is_taken) {
+TEST(Checkpoint, A_damaged_checkpoint_is_reported_once_and_the_previous_one_is_used) {
   const TempFolder folder;
   const std::string place = folder.path("c");
   CheckpointedJob job(place, 2);
@@ -232,32 +232,32 @@ TEST(Checkpoint, One_that_is_damaged_is_reported_in_a_line_and_the_one_before_it
   const std::string last = place + "/ckpt-000002";
   for (const std::string& name : names_in(last)) {
     const std::string path = last + "/" + name;
-    const std::string whole = folder.read("c/ckpt-000002/" + name);
-    const auto said = [&] {
+    const std::string intact = folder.read("c/ckpt-000002/" + name);
+    const auto warning = [&] {
       std::vector<std::string> lines;
       const auto good = newest_good(place, [&](const std::string& why) { lines.push_back(why); });
       EXPECT_TRUE(good && good->manifest.epoch() == 1) << name;
       EXPECT_EQ(lines.size(), 1U);
       return lines.empty() ? "" : lines[0];
     };
-    for (const size_t at : {size_t{0}, whole.size() / 2, whole.size() - 1}) {
-      std::string flipped = whole;
+    for (const size_t at : {size_t{0}, intact.size() / 2, intact.size() - 1}) {
+      std::string flipped = intact;
       flipped[at] = static_cast<char>(flipped[at] ^ 4);
       folder.write("c/ckpt-000002/" + name, flipped);
-      EXPECT_NE(said().find(path), std::string::npos) << said();
-      folder.write("c/ckpt-000002/" + name, whole.substr(0, at));
-      EXPECT_NE(said().find(path), std::string::npos) << said();
+      EXPECT_NE(warning().find(path), std::string::npos) << warning();
+      folder.write("c/ckpt-000002/" + name, intact.substr(0, at));
+      EXPECT_NE(warning().find(path), std::string::npos) << warning();
     }
     fs::remove(path);
-    EXPECT_NE(said().find(name), std::string::npos) << said();
-    folder.write("c/ckpt-000002/" + name, whole);
+    EXPECT_NE(warning().find(name), std::string::npos) << warning();
+    folder.write("c/ckpt-000002/" + name, intact);
     EXPECT_EQ(newest(place)->manifest.epoch(), 2U);
   }
 }
 
-TEST(Checkpoint, A_node_that_does_not_write_its_part_is_named) {
+TEST(Checkpoint, A_node_that_does_not_write_its_part_is_named_in_the_log) {
   const TempFolder folder;
-  const FaultyDisk dead({.at = 0, .fault = Fault::crash});
+  const FaultyDisk crashed({.at = 0, .fault = Fault::crash});
   CheckpointOptions options{.every = {.epochs = 1}, .patience_seconds = 0.05};
   CheckpointedJob job(folder.path("c"), 3, disk(), options);
   job.checkpoints[2] = std::make_unique<Checkpoints>(
@@ -265,15 +265,16 @@ TEST(Checkpoint, A_node_that_does_not_write_its_part_is_named) {
         options.folder = folder.path("c");
         return options;
       }(),
-      CheckpointedJob::about(), CheckpointedJob::data(), 0, [](Level, const std::string&) {}, dead);
+      CheckpointedJob::about(), CheckpointedJob::data(), 0, [](Level, const std::string&) {},
+      crashed);
   job.whole_epoch();
   ASSERT_EQ(job.said.size(), 1U);
   EXPECT_NE(job.said[0].find("node 2 has not written its part"), std::string::npos) << job.said[0];
   EXPECT_FALSE(newest(folder.path("c")));
 }
 
-// A frozen node may wake, and write its part under that number.
-TEST(Checkpoint, The_number_of_one_that_was_given_up_is_not_used_again) {
+// A frozen node may wake, and write its part under the abandoned checkpoint's number.
+TEST(Checkpoint, The_number_of_an_abandoned_checkpoint_is_not_reused) {
   const TempFolder folder;
   CheckpointedJob job(folder.path("c"), 2);
   job.whole_epoch();

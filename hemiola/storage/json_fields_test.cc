@@ -40,7 +40,7 @@ Whole read(const std::string& text) {
   return whole;
 }
 
-TEST(JsonFields, What_is_written_is_read_back) {
+TEST(JsonFields, Fields_survive_a_round_trip) {
   const Whole w{"a", UINT64_MAX, 0.1, {{7, true}, {8, false}}, {{"x", 0.5}}, ""};
   const std::string text = to_text(JsonWriter::json_of(w));
   EXPECT_EQ(text.find("option"), text.npos);
@@ -51,25 +51,25 @@ TEST(JsonFields, What_is_written_is_read_back) {
   EXPECT_EQ(to_text(JsonWriter::json_of(again)), text);
 }
 
-TEST(JsonFields, What_is_not_as_it_should_be_is_told_by_its_name) {
+TEST(JsonFields, A_missing_or_invalid_field_is_reported_by_name) {
   const std::string good = R"({"text": "x", "big": 1, "number": null,)"
                            R"( "parts": [{"small": 1, "yes": true}], "map": {"k": 1}})";
   EXPECT_TRUE(std::isnan(read(good).number));
-  const auto said = [&](const std::string& from, const std::string& to) {
+  const auto error_with = [&](const std::string& from, const std::string& to) {
     std::string text = good;
     return refusal_of([&] { read(text.replace(text.find(from), from.size(), to)); });
   };
-  const std::string begin = "it is wrong: ";
-  EXPECT_EQ(said("\"text\"", "\"z\""), begin + "`text` is missing");
-  EXPECT_EQ(said("\"x\"", "3"), begin + "`text` is no text");
-  EXPECT_EQ(said("\"big\": 1", "\"big\": -1"), begin + "`big` is no whole number");
-  EXPECT_EQ(said("\"small\": 1", "\"small\": 5000000000"), begin + "`small` is too large");
-  EXPECT_EQ(said("null", "\"\""), begin + "`number` is no number");
-  EXPECT_EQ(said("true", "1"), begin + "`yes` is neither true nor false");
-  EXPECT_EQ(said("{\"k\": 1}", "1"), begin + "`map` is no object");
-  EXPECT_EQ(said("{\"k\": 1}", "{\"k\": \"\"}"), begin + "`map.k` is no number");
-  EXPECT_EQ(said("[{\"small\": 1, \"yes\": true}]", "1"), begin + "`parts` is no list");
-  EXPECT_EQ(said("{\"small\": 1, \"yes\": true}", "1"), begin + "`parts` is no object");
+  const std::string prefix = "it is wrong: ";
+  EXPECT_EQ(error_with("\"text\"", "\"z\""), prefix + "`text` is missing");
+  EXPECT_EQ(error_with("\"x\"", "3"), prefix + "`text` is no text");
+  EXPECT_EQ(error_with("\"big\": 1", "\"big\": -1"), prefix + "`big` is no whole number");
+  EXPECT_EQ(error_with("\"small\": 1", "\"small\": 5000000000"), prefix + "`small` is too large");
+  EXPECT_EQ(error_with("null", "\"\""), prefix + "`number` is no number");
+  EXPECT_EQ(error_with("true", "1"), prefix + "`yes` is neither true nor false");
+  EXPECT_EQ(error_with("{\"k\": 1}", "1"), prefix + "`map` is no object");
+  EXPECT_EQ(error_with("{\"k\": 1}", "{\"k\": \"\"}"), prefix + "`map.k` is no number");
+  EXPECT_EQ(error_with("[{\"small\": 1, \"yes\": true}]", "1"), prefix + "`parts` is no list");
+  EXPECT_EQ(error_with("{\"small\": 1, \"yes\": true}", "1"), prefix + "`parts` is no object");
 }
 
 }  // namespace

@@ -13,7 +13,7 @@
 namespace hemiola {
 namespace {
 
-const std::string kBegin = "m.json is no manifest: ";
+const std::string kManifestError = "m.json is no manifest: ";
 
 Manifest example() {
   Manifest m;
@@ -60,14 +60,14 @@ std::string refusal(const std::string& text) {
 }
 
 // The error for the example with `from` replaced by `to`.
-std::string said_of(const std::string& from, const std::string& to) {
+std::string error_after_replacing(const std::string& from, const std::string& to) {
   std::string text = first_version(to_json(example()));
   const size_t at = text.find(from);
   EXPECT_NE(at, text.npos) << from;
   return refusal(text.replace(at, from.size(), to));
 }
 
-TEST(Manifest, What_is_written_is_read_back) {
+TEST(Manifest, Manifests_of_models_and_checkpoints_survive_a_round_trip) {
   for (const Manifest& m : {example(), example_checkpoint()}) {
     const Manifest read = parse_manifest(to_json(m), "m.json");
     EXPECT_EQ(to_json(read), to_json(m));
@@ -107,34 +107,35 @@ TEST(Manifest, A_checkpoint_of_version_2_is_read) {
   EXPECT_EQ(parse_manifest(to_json(read), "m.json").version, Manifest::kVersion);
 }
 
-TEST(Manifest, Files_are_called_after_table_and_node) {
+TEST(Manifest, Files_are_named_after_their_table_and_node) {
   EXPECT_EQ(shard_name("entities", 12), "entities.12.safetensors");
   EXPECT_EQ(names_file_name("entities"), "names.entities.txt");
 }
 
-TEST(Manifest, Replicas_stand_in_for_shards) {
+TEST(Manifest, A_checkpoint_of_averaged_models_lists_one_replica_per_node_instead_of_shards) {
   Manifest m = example_checkpoint();
   m.averages = true;
   for (StoredTable& t : m.tables) t.shards.clear();
-  EXPECT_EQ(refusal(to_json(m)), kBegin + "`replicas` has a wrong size");
+  EXPECT_EQ(refusal(to_json(m)), kManifestError + "`replicas` has a wrong size");
   m.replicas = {{"workers.0.safetensors", 3, 1}, {"workers.1.safetensors", 4, 1}};
   EXPECT_EQ(parse_manifest(to_json(m), "m.json").replicas, m.replicas);
 }
 
-TEST(Manifest, A_part_may_lack_rows) {
+TEST(Manifest, The_partial_manifest_of_one_node_may_lack_rows) {
   Manifest m = example_checkpoint();
   m.tables[0].shards.pop_back();
-  EXPECT_EQ(refusal(to_json(m)), kBegin + "table `entities` has 5 rows, but its shards have 3");
+  EXPECT_EQ(refusal(to_json(m)),
+            kManifestError + "table `entities` has 5 rows, but its shards have 3");
   EXPECT_EQ(parse_manifest(to_json(m), "m.json", true).tables, m.tables);
 }
 
-TEST(Manifest, A_quality_that_is_no_number_is_kept_as_one) {
+TEST(Manifest, A_metric_that_is_NaN_is_read_back_as_NaN) {
   Manifest m = example_checkpoint();
   m.epochs[0].metrics[0].value = std::numeric_limits<double>::quiet_NaN();
   EXPECT_TRUE(std::isnan(parse_manifest(to_json(m), "m.json").epochs[0].metrics[0].value));
 }
 
-TEST(Manifest, Every_changed_byte_and_every_cut_is_found) {
+TEST(Manifest, Every_changed_byte_and_every_truncation_is_detected) {
   const std::string good = to_json(example_checkpoint());
   for (size_t at = 0; at < good.size(); ++at) {
     std::string text = good;
@@ -144,39 +145,47 @@ TEST(Manifest, Every_changed_byte_and_every_cut_is_found) {
   }
 }
 
-TEST(Manifest, Each_contradiction_is_one_sentence) {
+TEST(Manifest, Each_kind_of_invalid_manifest_has_its_own_error_message) {
   EXPECT_EQ(refusal(first_version(to_json(example()))), "no error");
-  EXPECT_EQ(said_of("\"hemiola model\"", "\"other\""), kBegin + "its `format` is wrong");
-  EXPECT_EQ(said_of("\"hemiola model\"", "\"hemiola checkpoint\""),
+  EXPECT_EQ(error_after_replacing("\"hemiola model\"", "\"other\""),
+            kManifestError + "its `format` is wrong");
+  EXPECT_EQ(error_after_replacing("\"hemiola model\"", "\"hemiola checkpoint\""),
             "m.json is of an earlier version: finish the run with the hemiola that began it, or "
             "start without --resume");
-  EXPECT_EQ(said_of("\"version\": 1", "\"version\": 4"),
+  EXPECT_EQ(error_after_replacing("\"version\": 1", "\"version\": 4"),
             "m.json is of version 4; this program reads versions up to 3");
-  EXPECT_EQ(said_of("\"version\": 1", "\"version\": 2"), kBegin + "its checksum is missing");
-  EXPECT_EQ(said_of("\"job\"", "\"jobs\""), kBegin + "`job` is missing");
-  EXPECT_EQ(said_of("\"model\": \"kge\"", "\"model\": 3"), kBegin + "`model` is no text");
-  EXPECT_EQ(said_of("\"8\"", "8"), kBegin + "`settings.model.dim` is no text");
-  EXPECT_EQ(said_of("3.25", "\"3\""), kBegin + "`facts.mean` is no number");
-  EXPECT_EQ(said_of("\"rows\": 5", "\"rows\": 5.5"), kBegin + "`rows` is no whole number");
-  EXPECT_EQ(said_of("4000000000", "5000000000"), kBegin + "`crc32` is too large");
-  EXPECT_EQ(said_of("\"rows\": 5", "\"rows\": 6"),
-            kBegin + "table `entities` has another number of rows than its kinds");
-  EXPECT_EQ(said_of("\"relations\",\n      \"rows\": 1", "\"relations\",\n      \"rows\": 6"),
-            kBegin + "table `relations` has 6 rows, but its shards have 1");
-  EXPECT_EQ(said_of("\"columns\": 16", "\"columns\": 0"),
-            kBegin + "table `entities` has no rows or no columns");
-  EXPECT_EQ(said_of("\"relations\"", "\"entities\""), kBegin + "it has table `entities` twice");
+  EXPECT_EQ(error_after_replacing("\"version\": 1", "\"version\": 2"),
+            kManifestError + "its checksum is missing");
+  EXPECT_EQ(error_after_replacing("\"job\"", "\"jobs\""), kManifestError + "`job` is missing");
+  EXPECT_EQ(error_after_replacing("\"model\": \"kge\"", "\"model\": 3"),
+            kManifestError + "`model` is no text");
+  EXPECT_EQ(error_after_replacing("\"8\"", "8"),
+            kManifestError + "`settings.model.dim` is no text");
+  EXPECT_EQ(error_after_replacing("3.25", "\"3\""), kManifestError + "`facts.mean` is no number");
+  EXPECT_EQ(error_after_replacing("\"rows\": 5", "\"rows\": 5.5"),
+            kManifestError + "`rows` is no whole number");
+  EXPECT_EQ(error_after_replacing("4000000000", "5000000000"),
+            kManifestError + "`crc32` is too large");
+  EXPECT_EQ(error_after_replacing("\"rows\": 5", "\"rows\": 6"),
+            kManifestError + "table `entities` has another number of rows than its kinds");
+  EXPECT_EQ(error_after_replacing("\"relations\",\n      \"rows\": 1",
+                                  "\"relations\",\n      \"rows\": 6"),
+            kManifestError + "table `relations` has 6 rows, but its shards have 1");
+  EXPECT_EQ(error_after_replacing("\"columns\": 16", "\"columns\": 0"),
+            kManifestError + "table `entities` has no rows or no columns");
+  EXPECT_EQ(error_after_replacing("\"relations\"", "\"entities\""),
+            kManifestError + "it has table `entities` twice");
   for (const char* name : {"../x", "/x", ".x", "a/b", "", "a\\u0000b"}) {
-    EXPECT_NE(said_of("\"names.entities.txt\"", "\"" + std::string(name) + "\"")
+    EXPECT_NE(error_after_replacing("\"names.entities.txt\"", "\"" + std::string(name) + "\"")
                   .find("is no name of a file beside it"),
               std::string::npos)
         << name;
   }
   Manifest empty = example();
   empty.tables.clear();
-  EXPECT_EQ(refusal(to_json(empty)), kBegin + "it has no tables");
-  EXPECT_EQ(refusal("[]"), kBegin + "its `format` is wrong");
-  EXPECT_EQ(refusal("{"), kBegin + "expected a key in quotes, at byte 1");
+  EXPECT_EQ(refusal(to_json(empty)), kManifestError + "it has no tables");
+  EXPECT_EQ(refusal("[]"), kManifestError + "its `format` is wrong");
+  EXPECT_EQ(refusal("{"), kManifestError + "expected a key in quotes, at byte 1");
 }
 
 TEST(Manifest, A_damaged_text_without_a_checksum_is_refused_or_consistent) {
@@ -189,17 +198,17 @@ TEST(Manifest, A_damaged_text_without_a_checksum_is_refused_or_consistent) {
       text[random.below(text.size())] =
           static_cast<char>(random.below(random.chance(0.5) ? 256 : 58));
     }
-    const std::string said = refusal_of([&] {
+    const std::string message = refusal_of([&] {
       const std::string again = to_json(parse_manifest(text, "m.json"));
       EXPECT_EQ(to_json(parse_manifest(again, "m.json")), again);
     });
-    EXPECT_EQ(said.find('\n'), said.npos);
-    refused += said != "no error";
+    EXPECT_EQ(message.find('\n'), message.npos);
+    refused += message != "no error";
   }
   EXPECT_GT(refused, 1'000);
 }
 
-TEST(Manifest, Tables_are_told_by_their_shape) {
+TEST(Manifest, Stored_tables_split_each_row_into_value_columns_and_state_columns) {
   const auto tables =
       stored_tables({{{{"a", 4, 6, 4, {}}, {{"user", 4}}, {}}, {{"b", 2, 3, 0, {}}, {}, {}}}});
   EXPECT_EQ(tables[0], (StoredTable{"a", 4, 4, 2, {{"user", 4}}, {}, {}}));

@@ -9,7 +9,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-TEST(ModelReading, A_model_that_is_not_there_is_reported) {
+TEST(ModelReading, A_missing_model_is_reported) {
   const test::TempFolder folder;
   EXPECT_EQ(refusal_of([&] { ModelReader(folder.path("none")); }),
             "there is no folder " + folder.path("none"));
@@ -20,15 +20,15 @@ TEST(ModelReading, A_model_that_is_not_there_is_reported) {
                 "when it ends, unless train.save is false)");
 }
 
-TEST(ModelReading, A_table_that_is_not_there_is_reported_with_those_that_are) {
+TEST(ModelReading, An_unknown_table_is_reported_with_a_suggestion_or_the_list_of_tables) {
   const test::TempFolder folder;
   save_model(folder.path("model"), example_manifest(), example_model());
   const ModelReader model(folder.path(""));
-  const std::string begin = "there is no table `";
+  const std::string prefix = "there is no table `";
   EXPECT_EQ(refusal_of([&] { model.table("word"); }),
-            begin + "word` in " + folder.path("model") + ": did you mean `words`?");
+            prefix + "word` in " + folder.path("model") + ": did you mean `words`?");
   EXPECT_EQ(refusal_of([&] { model.table("entities"); }),
-            begin + "entities` in " + folder.path("model") + "; its tables are `words`, `plain`");
+            prefix + "entities` in " + folder.path("model") + "; its tables are `words`, `plain`");
 }
 
 class Damaged : public testing::Test {
@@ -37,7 +37,7 @@ class Damaged : public testing::Test {
     save_model(folder.path("model"), example_manifest(), example_model(), 2);
   }
 
-  std::string said() {
+  std::string read_error() {
     return refusal_of([&] {
       const ModelReader model(folder.path(""));
       model.values(model.table("words"));
@@ -64,7 +64,7 @@ class Damaged : public testing::Test {
   const std::string shard = "model/words.0.safetensors";
 };
 
-// A version without kinds of rows and without a checksum of the manifest.
+// Manifests of the first version have no kinds of rows and no checksum of their own.
 TEST(ModelReading, A_model_of_the_first_version_opens) {
   const test::TempFolder folder;
   save_model(folder.path("model"), example_manifest(), example_model(), 2);
@@ -77,64 +77,69 @@ TEST(ModelReading, A_model_of_the_first_version_opens) {
   EXPECT_EQ(model.names(model.table("words")).name(6), "word 6");
 }
 
-TEST_F(Damaged, A_shard_that_is_missing_is_named) {
+TEST_F(Damaged, A_missing_shard_is_named_in_the_error) {
   fs::remove(folder.path("model/words.1.safetensors"));
-  EXPECT_EQ(said(), folder.path("model/words.1.safetensors") +
-                        " is missing; if another machine wrote it, copy it here");
+  EXPECT_EQ(read_error(), folder.path("model/words.1.safetensors") +
+                              " is missing; if another machine wrote it, copy it here");
 }
 
-TEST_F(Damaged, A_byte_that_changed_or_is_lost_is_noticed) {
+TEST_F(Damaged, A_changed_truncated_or_swapped_shard_is_detected) {
   const std::string wanted =
       folder.path(shard) + " is damaged: its checksum differs from the manifest";
   const std::string good = folder.read(shard);
   std::string bad = good;
   bad.back() ^= 1;
   folder.write(shard, bad);
-  EXPECT_EQ(said(), wanted);
+  EXPECT_EQ(read_error(), wanted);
   folder.write(shard, good.substr(0, good.size() - 4));
-  EXPECT_NE(said().find("is damaged: it has "), std::string::npos) << said();
+  EXPECT_NE(read_error().find("is damaged: it has "), std::string::npos) << read_error();
   folder.write(shard, folder.read("model/words.1.safetensors"));
-  EXPECT_NE(said().find("is damaged: "), std::string::npos) << said();
+  EXPECT_NE(read_error().find("is damaged: "), std::string::npos) << read_error();
   folder.write(shard, good);
-  EXPECT_EQ(said(), "no error");
+  EXPECT_EQ(read_error(), "no error");
 }
 
-TEST_F(Damaged, Rows_that_come_twice_or_cannot_be_are_refused) {
+TEST_F(Damaged, Duplicate_and_out_of_range_rows_are_rejected) {
   replace_shard({0, 2, 4, 6});
-  EXPECT_EQ(said(), "no error");
+  EXPECT_EQ(read_error(), "no error");
   replace_shard({0, 2, 4, 4});
-  EXPECT_EQ(said(), folder.path(shard) + " has the row 4, which occurs twice");
+  EXPECT_EQ(read_error(), folder.path(shard) + " has the row 4, which occurs twice");
   replace_shard({0, 2, 4, 5});  // 5 is in the other shard
-  EXPECT_EQ(said(),
+  EXPECT_EQ(read_error(),
             folder.path("model/words.1.safetensors") + " has the row 5, which occurs twice");
   replace_shard({0, 2, 4, 7});
-  EXPECT_EQ(said(), folder.path(shard) + " has the row 7, which is out of range");
+  EXPECT_EQ(read_error(), folder.path(shard) + " has the row 7, which is out of range");
 }
 
-TEST_F(Damaged, A_shard_of_another_shape_does_not_fit) {
+TEST_F(Damaged, A_shard_whose_shape_differs_from_the_manifest_is_rejected) {
   replace_shard({0, 2, 4, 6}, 2);
-  EXPECT_EQ(said(), folder.path(shard) + " does not fit the manifest: `values` has another shape");
+  EXPECT_EQ(read_error(),
+            folder.path(shard) + " does not fit the manifest: `values` has another shape");
   replace_shard({0, 2, 4});
-  EXPECT_EQ(said(), folder.path(shard) + " does not fit the manifest: `keys` has another shape");
+  EXPECT_EQ(read_error(),
+            folder.path(shard) + " does not fit the manifest: `keys` has another shape");
 }
 
-TEST_F(Damaged, Names_that_changed_are_noticed) {
+TEST_F(Damaged, A_changed_invalid_or_missing_names_file_is_detected) {
   const std::string names = "model/names.words.txt";
   folder.write(names, "other\n");
-  EXPECT_EQ(said(), folder.path(names) + " is damaged: it has 6 bytes, but the manifest says 49");
-  const auto accept = [&](const std::string& text) {
+  EXPECT_EQ(read_error(),
+            folder.path(names) + " is damaged: it has 6 bytes, but the manifest says 49");
+  const auto error_with_names = [&](const std::string& text) {
     Manifest m = parse_manifest(folder.read("model/manifest.json"), "m");
     m.tables[0].names.bytes = text.size();
     m.tables[0].names.crc32 = crc32(std::as_bytes(std::span(text)));
     folder.write("model/manifest.json", to_json(m));
     folder.write(names, text);
-    return said();
+    return read_error();
   };
-  EXPECT_EQ(accept("a\nb\n"), folder.path(names) + " has 2 names for the 7 rows of table `words`");
-  EXPECT_EQ(accept("a\nb\na\n"), folder.path(names) + ":3: this name occurs twice");
-  EXPECT_EQ(accept("a\nb\nc\nd\ne\nf\ng"), "no error");
+  EXPECT_EQ(error_with_names("a\nb\n"),
+            folder.path(names) + " has 2 names for the 7 rows of table `words`");
+  EXPECT_EQ(error_with_names("a\nb\na\n"), folder.path(names) + ":3: this name occurs twice");
+  EXPECT_EQ(error_with_names("a\nb\nc\nd\ne\nf\ng"), "no error");
   fs::remove(folder.path(names));
-  EXPECT_EQ(said(), folder.path(names) + " is missing; if another machine wrote it, copy it here");
+  EXPECT_EQ(read_error(),
+            folder.path(names) + " is missing; if another machine wrote it, copy it here");
 }
 
 }  // namespace

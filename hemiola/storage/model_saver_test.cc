@@ -18,7 +18,7 @@ std::set<std::string> files_in(const std::string& folder) {
   return names;
 }
 
-TEST(ModelSaver, What_any_number_of_nodes_wrote_is_read_as_one) {
+TEST(ModelSaver, The_shards_of_any_number_of_nodes_are_read_as_one_model) {
   for (const uint32_t nodes : {1U, 2U, 3U, 8U}) {
     const test::TempFolder folder;
     const auto tables = example_model();
@@ -64,7 +64,7 @@ TEST(ModelSaver, A_sparse_table_is_read_row_by_row) {
   }
 }
 
-TEST(ModelSaver, What_was_known_in_training_is_kept_and_goes_with_its_model) {
+TEST(ModelSaver, The_known_text_is_saved_with_its_model_and_removed_with_it) {
   const test::TempFolder folder;
   save_model(folder.path("model"), example_manifest(), example_model(), 2, "3 5\n\n7\n");
   EXPECT_EQ(ModelReader(folder.path("")).known(), "3 5\n\n7\n");
@@ -73,7 +73,7 @@ TEST(ModelSaver, What_was_known_in_training_is_kept_and_goes_with_its_model) {
   EXPECT_FALSE(fs::exists(folder.path("model/known.txt")));
 }
 
-TEST(ModelSaver, A_new_model_takes_the_place_of_the_old_one_and_nothing_else) {
+TEST(ModelSaver, A_new_model_replaces_the_old_one_and_keeps_unrelated_files) {
   const test::TempFolder folder;
   save_model(folder.path("model"), example_manifest(), example_model(), 3);
   folder.write("model/notes.txt", "mine");
@@ -84,7 +84,7 @@ TEST(ModelSaver, A_new_model_takes_the_place_of_the_old_one_and_nothing_else) {
   EXPECT_EQ(model.values(model.table("words")).row(0)[1], 5);
 }
 
-TEST(ModelSaver, A_manifest_that_is_none_is_replaced_too) {
+TEST(ModelSaver, An_invalid_manifest_is_replaced_too) {
   const test::TempFolder folder;
   fs::create_directories(folder.path("model"));
   folder.write("model/manifest.json", "{ half of");
@@ -92,27 +92,27 @@ TEST(ModelSaver, A_manifest_that_is_none_is_replaced_too) {
   EXPECT_EQ(ModelReader(folder.path("")).manifest().tables.size(), 2U);
 }
 
-TEST(ModelSaver, A_node_that_wakes_in_the_middle_of_saving_leaves_the_later_model_whole) {
+TEST(ModelSaver, A_node_that_was_frozen_while_saving_does_not_damage_a_newer_model) {
   for (uint32_t frozen_at = 0; frozen_at < ModelSaver::kSteps; ++frozen_at) {
     const test::TempFolder folder;
     const auto tables = example_model();
     const auto set = test_tables(tables, 0, 1);
-    ModelSaver sleeper(folder.path("model"), example_manifest(), test_data(tables), *set);
-    sleeper.fence();
+    ModelSaver frozen_saver(folder.path("model"), example_manifest(), test_data(tables), *set);
+    frozen_saver.fence();
     std::vector<double> sums;
     for (uint32_t s = 0; s < ModelSaver::kSteps; ++s) {
-      sums = sleeper.step(s, sums);
+      sums = frozen_saver.step(s, sums);
       if (s != frozen_at) continue;
       ModelSaver(folder.path("model"), example_manifest(), test_data(tables), *set).fence();
       save_model(folder.path("model"), example_manifest(), example_model(9), 2);
     }
-    EXPECT_THROW(sleeper.finish(sums), Error);
+    EXPECT_THROW(frozen_saver.finish(sums), Error);
     const ModelReader model(folder.path(""));
     EXPECT_EQ(model.values(model.table("words")).rows, 9U);
   }
 }
 
-// The other nodes hear of the failure, the old model stays, and no files are left over.
+// The other nodes learn of the failure, the old model stays, and no files are left over.
 TEST(ModelSaver, When_one_node_fails_the_old_model_stays_as_it_was) {
   const test::TempFolder folder;
   save_model(folder.path("model"), example_manifest(), {{"words", {{4, 5}}, {}}}, 1);

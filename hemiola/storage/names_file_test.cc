@@ -7,7 +7,7 @@
 namespace hemiola {
 namespace {
 
-TEST(NamesFile, Rows_without_a_name_among_named_ones_are_called_by_their_number) {
+TEST(NamesFile, An_unnamed_row_among_named_rows_is_named_after_its_number) {
   const test::TempFolder folder;
   const JobData data = test_data({{"t", {{1}, {2}, {3}}, {"a", "", "b"}}});
   StoredTable table = stored_tables(data)[0];

@@ -11,7 +11,8 @@
 namespace hemiola {
 namespace {
 
-// A job whose program has a state that is larger than all buffers together, and tells its epoch.
+// A job whose program state is larger than all write buffers together, and whose content shows in
+// which epoch it was saved.
 struct JobWithState : CheckpointedJob {
   JobWithState(const std::string& folder, uint32_t nodes, const FileStore& store = disk())
       : CheckpointedJob(folder, nodes, store,
@@ -47,7 +48,7 @@ uint32_t epoch_with_state(const std::string& folder) {
   return epoch;
 }
 
-TEST(ProgramState, One_worker_writes_it_and_it_is_removed_with_its_checkpoint) {
+TEST(ProgramState, One_worker_writes_the_state_and_it_is_removed_with_its_checkpoint) {
   for (const char* file : {"state.bin", "model.safetensors"}) {
     const test::TempFolder folder;
     JobWithState job(folder.path("c"), 3);
@@ -65,7 +66,7 @@ TEST(ProgramState, One_worker_writes_it_and_it_is_removed_with_its_checkpoint) {
   }
 }
 
-TEST(ProgramState, It_is_optional_may_be_empty_and_is_asked_for_only_when_a_checkpoint_is_due) {
+TEST(ProgramState, The_state_is_optional_may_be_empty_and_is_requested_only_for_a_checkpoint) {
   const test::TempFolder folder;
   CheckpointedJob job(folder.path("c"), 1, disk(), {.every = {.epochs = 2}});
   const auto stored = [&] {
@@ -80,7 +81,7 @@ TEST(ProgramState, It_is_optional_may_be_empty_and_is_asked_for_only_when_a_chec
   EXPECT_EQ(calls, 1);
 }
 
-TEST(ProgramState, A_damaged_missing_or_linked_file_leads_to_the_older_checkpoint) {
+TEST(ProgramState, A_damaged_missing_or_symlinked_file_causes_a_fallback_to_the_older_checkpoint) {
   namespace fs = std::filesystem;
   const test::TempFolder folder;
   JobWithState job(folder.path("c"), 2);
@@ -120,7 +121,7 @@ TEST(ProgramState, A_disk_that_is_full_at_any_call_costs_only_that_checkpoint) {
   EXPECT_GT(lost, 10U);
 }
 
-TEST(ProgramState, Its_file_cannot_leave_the_folder_or_replace_another) {
+TEST(ProgramState, The_state_file_cannot_be_outside_the_folder_or_replace_another_file) {
   for (const char* name : {"", "../state.bin", "a/b.safetensors", ".safetensors", "manifest.json",
                            "words.0.safetensors", "state.0.safetensors", "notes.txt"}) {
     EXPECT_THROW(require_valid_state_file(name), Error) << name;

@@ -40,21 +40,21 @@ TEST(RowMatch, Rows_are_found_by_their_names) {
   EXPECT_EQ(found.text(), "2 new entities, 1 is gone");
 }
 
-TEST(RowMatch, Rows_without_names_follow_those_of_the_kind_before) {
+TEST(RowMatch, Rows_of_an_unnamed_kind_are_matched_like_those_of_the_preceding_kind) {
   const RowMatch found = match(table_of({{"relation", 2}, {"", 2}}, {"likes", "knows"}),
                                table_of({{"relation", 3}, {"", 3}}, {"knows", "hates", "likes"}));
   EXPECT_EQ(saved_rows(found, 6), (std::vector<uint32_t>{1, kNew, 0, 3, kNew, 2}));
   EXPECT_EQ(found.text(), "1 new relation");
 }
 
-TEST(RowMatch, Numbers_count_within_a_kind) {
+TEST(RowMatch, Rows_without_names_are_matched_by_position_within_their_kind) {
   const RowMatch found =
       match(table_of({{"user", 2}, {"item", 3}}), table_of({{"user", 3}, {"item", 2}}));
   EXPECT_EQ(saved_rows(found, 5), (std::vector<uint32_t>{0, 1, kNew, 2, 3}));
   EXPECT_EQ(found.text(), "1 new user; no new items, 1 is gone");
 }
 
-TEST(RowMatch, Numbers_become_names_and_names_become_numbers) {
+TEST(RowMatch, Numbered_rows_match_rows_that_are_named_after_their_number_and_vice_versa) {
   const JobTable numbers = table_of({{"user", 2}, {"item", 2}});
   const JobTable named =
       table_of({{"user", 2}, {"item", 3}}, {"user 1", "user ann", "item dune", "item 1", "item 0"});
@@ -62,7 +62,7 @@ TEST(RowMatch, Numbers_become_names_and_names_become_numbers) {
   EXPECT_EQ(saved_rows(match(named, numbers), 4), (std::vector<uint32_t>{kNew, 0, 4, 3}));
 }
 
-TEST(RowMatch, Other_data_have_no_row_in_common) {
+TEST(RowMatch, Tables_without_a_common_name_match_no_rows) {
   EXPECT_TRUE(
       match(table_of({{"word", 1}}, {"a"}), table_of({{"word", 1}}, {"b"})).matches_no_rows());
   EXPECT_FALSE(RowMatch().matches_no_rows());

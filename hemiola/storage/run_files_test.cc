@@ -27,7 +27,7 @@ TEST(RunFiles, A_job_file_of_the_user_is_neither_replaced_nor_removed) {
   EXPECT_TRUE(files_of_run(folder.path("")).empty());
 }
 
-TEST(RunFiles, Of_a_model_only_what_a_run_writes_is_its_own) {
+TEST(RunFiles, In_the_model_folder_only_files_that_a_run_writes_belong_to_the_run) {
   const TempFolder folder;
   std::filesystem::create_directory(folder.path("model"));
   for (const char* name : {"factors.0.safetensors", "other.pt", "bert-00001-of-00002.safetensors",
@@ -39,7 +39,7 @@ TEST(RunFiles, Of_a_model_only_what_a_run_writes_is_its_own) {
                                       folder.path("") + "/model/names.txt.part12-0"}));
 }
 
-TEST(RunFiles, What_was_exported_of_a_net_is_the_run_s_but_not_what_stands_beside_it) {
+TEST(RunFiles, Exports_of_a_dense_model_belong_to_the_run_but_other_files_there_do_not) {
   const TempFolder folder;
   Manifest about;
   about.model = "dense";
@@ -55,7 +55,7 @@ TEST(RunFiles, What_was_exported_of_a_net_is_the_run_s_but_not_what_stands_besid
   EXPECT_EQ(exported, (std::vector<std::string>{"input.csv", "inputs.csv"}));
 }
 
-TEST(RunFiles, A_folder_is_a_run_s_only_if_a_run_has_written_there) {
+TEST(RunFiles, A_folder_belongs_to_a_run_only_if_a_run_has_written_there) {
   const TempFolder folder;
   EXPECT_FALSE(was_run_in(folder.path("")));
   folder.write("summary.json", "{}");

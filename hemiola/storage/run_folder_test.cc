@@ -61,7 +61,7 @@ TEST(RunFolder, Runs_that_begin_at_once_get_folders_of_their_own) {
   EXPECT_EQ(fs::read_symlink(folder.path("job/latest")), "20");
 }
 
-TEST(RunFolder, A_run_that_comes_to_nothing_leaves_nothing) {
+TEST(RunFolder, A_run_without_results_leaves_no_files_behind) {
   const TempFolder folder;
   finish(RunFolder::next(folder.path("job")));
   {
@@ -76,7 +76,7 @@ TEST(RunFolder, A_run_that_comes_to_nothing_leaves_nothing) {
   EXPECT_TRUE(fs::is_empty(folder.path("mine")));
 }
 
-TEST(RunFolder, A_run_that_comes_to_nothing_leaves_what_was_there_before) {
+TEST(RunFolder, A_run_without_results_keeps_the_files_that_existed_before_it) {
   const TempFolder folder;
   for (const char* name : {"job.toml", "metrics.jsonl"}) folder.write(name, "");
   fs::create_directory(folder.path("checkpoints"));
@@ -87,7 +87,7 @@ TEST(RunFolder, A_run_that_comes_to_nothing_leaves_what_was_there_before) {
   EXPECT_FALSE(folder.has("lock"));
 }
 
-TEST(RunFolder, A_lock_that_is_no_run_s_is_left_alone) {
+TEST(RunFolder, A_lock_file_that_no_run_has_written_is_left_alone) {
   const TempFolder folder;
   folder.write("lock", "12 packages\n");
   folder.write("summary.json", "{}");
@@ -109,7 +109,7 @@ TEST(RunFolder, A_run_that_was_killed_before_it_wrote_anything_is_listed_and_can
   EXPECT_EQ(runs_in(job), std::vector<std::string>{job + "/2"});
 }
 
-TEST(RunFolder, Nobody_begins_where_a_run_is_or_continues_one_that_is_alive) {
+TEST(RunFolder, An_existing_run_cannot_be_begun_again_nor_resumed_or_removed_while_alive) {
   const TempFolder folder;
   const std::string mine = folder.path("mine");
   {
@@ -140,11 +140,11 @@ TEST(RunFolder, A_machine_that_has_another_run_of_that_number_takes_the_next_fre
   EXPECT_NE(refusal_of([&] { RunFolder::join(there.path("mine"), run.run_id()); }), "");
 }
 
-TEST(RunFolder, A_name_means_the_newest_run_that_has_what_is_asked_for) {
+TEST(RunFolder, A_job_name_resolves_to_the_newest_run_that_satisfies_the_predicate) {
   const TempFolder folder;
   const std::string job = folder.path("job");
   for (int n = 0; n < 3; ++n) finish(RunFolder::next(job));
-  put_model(job);  // as earlier versions did
+  put_model(job);  // earlier versions saved the model directly in the job's folder
   EXPECT_EQ(resolve_run(job, has_model), job);
   put_model(job + "/2");
   EXPECT_EQ(resolve_run(job, has_model), job + "/2");
@@ -155,11 +155,12 @@ TEST(RunFolder, A_name_means_the_newest_run_that_has_what_is_asked_for) {
   EXPECT_EQ(runs_in(job), (std::vector<std::string>{job + "/3", job + "/2", job + "/1", job}));
 }
 
-TEST(RunFolder, A_deleted_run_is_gone_with_checkpoints_elsewhere_but_not_with_other_files) {
+TEST(RunFolder, Removing_a_run_removes_its_linked_checkpoints_but_keeps_unrelated_files) {
   const TempFolder folder;
   const std::string run = finish(RunFolder::next(folder.path("job")));
   put_model(run);
-  const std::string elsewhere = "job-" + text_in(run + "/lock").substr(0, 8);  // as checkpoint.dir
+  // The folder is named as it would be with the setting checkpoint.dir.
+  const std::string elsewhere = "job-" + text_in(run + "/lock").substr(0, 8);
   fs::create_directories(folder.path(elsewhere + "/ckpt-000001"));
   fs::create_directory_symlink(folder.path(elsewhere), run + "/checkpoints");
   RunFolder::remove(run);

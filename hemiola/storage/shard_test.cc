@@ -18,7 +18,7 @@ TEST(ShardContent, The_nodes_together_have_each_row_once) {
     const ShardContent content(*set, TableId{0});
     rows += content.rows();
     sum += content.key_sum();
-    EXPECT_EQ(content.tensors().size(), 2U);  // there is no state
+    EXPECT_EQ(content.tensors().size(), 2U);  // keys and values, but no optimiser state
   }
   EXPECT_EQ(rows, 10U);
   EXPECT_EQ(sum, ShardContent::key_sum_of_all(10));

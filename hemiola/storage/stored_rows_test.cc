@@ -7,7 +7,7 @@
 namespace hemiola {
 namespace {
 
-TEST(StoredRows, The_optimisers_state_comes_behind_the_values_of_its_row) {
+TEST(StoredRows, The_optimiser_state_follows_the_values_of_its_row) {
   const test::TempFolder folder;
   hemiola::save_model(folder.path("model"), {},
                       {{"t", {{0, 9}, {1, 9}, {2, 9}, {3, 9}, {4, 9}}, {}, 2}}, 3);
@@ -21,7 +21,8 @@ TEST(StoredRows, The_optimisers_state_comes_behind_the_values_of_its_row) {
   }
 }
 
-// A sparse table whose shards have the given ids, all of which claim to be in one partition.
+// Returns the error from reading a sparse table whose shards have the given ids. Each shard claims
+// that all its rows are in `partition`, and overstates their number by `extra_rows`.
 std::string refusal_of_sparse_shards(const std::vector<std::vector<uint64_t>>& shards,
                                      uint32_t partition, uint32_t extra_rows = 0) {
   const test::TempFolder folder;
@@ -44,12 +45,12 @@ std::string refusal_of_sparse_shards(const std::vector<std::vector<uint64_t>>& s
 }
 
 TEST(StoredRows, Forged_shards_of_a_sparse_table_are_refused) {
-  const uint32_t home = table::partition_of_hash(table::hash_of(Key{7}));
-  EXPECT_EQ(refusal_of_sparse_shards({{7}, {}}, home), "no error");
-  EXPECT_NE(refusal_of_sparse_shards({{7, 7}}, home), "no error");
-  EXPECT_NE(refusal_of_sparse_shards({{7}, {7}}, home), "no error");
-  EXPECT_NE(refusal_of_sparse_shards({{7}}, home ^ 1), "no error");
-  EXPECT_NE(refusal_of_sparse_shards({{7}}, home, 1000), "no error");
+  const uint32_t partition = table::partition_of_hash(table::hash_of(Key{7}));
+  EXPECT_EQ(refusal_of_sparse_shards({{7}, {}}, partition), "no error");
+  EXPECT_NE(refusal_of_sparse_shards({{7, 7}}, partition), "no error");
+  EXPECT_NE(refusal_of_sparse_shards({{7}, {7}}, partition), "no error");
+  EXPECT_NE(refusal_of_sparse_shards({{7}}, partition ^ 1), "no error");
+  EXPECT_NE(refusal_of_sparse_shards({{7}}, partition, 1000), "no error");
 }
 
 }  // namespace

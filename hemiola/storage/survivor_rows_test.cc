@@ -38,7 +38,7 @@ struct MergeSurvivorRows : testing::Test {
   Manifest manifest;
 };
 
-TEST_F(MergeSurvivorRows, Each_partition_is_the_newest_that_anybody_holds) {
+TEST_F(MergeSurvivorRows, The_newest_copy_of_each_partition_is_used) {
   run();
   const CheckpointReader reader(*newest_good(folder.path(""), [](auto& why) { FAIL() << why; }));
   std::vector<float> rows(6, -1);
@@ -71,7 +71,7 @@ TEST_F(MergeSurvivorRows, There_is_no_checkpoint_if_rows_were_only_on_lost_nodes
   EXPECT_TRUE(checkpoints_in(folder.path("")).empty());
 }
 
-TEST_F(MergeSurvivorRows, A_side_that_was_left_behind_does_not_hide_the_checkpoint_of_the_others) {
+TEST_F(MergeSurvivorRows, A_merge_is_refused_if_the_folder_has_a_checkpoint_of_a_later_pass) {
   manifest.progress_log->close(0, PassTotals{});
   run();
   manifest.progress_log = ProgressLog();

@@ -11,7 +11,7 @@ namespace {
 
 TableOptions dense_options(uint32_t rows) { return {.spec = {"table", rows, 4}}; }
 
-TEST(TableSet, Every_row_is_owned_once_and_a_node_pays_only_for_its_share_and_its_backups) {
+TEST(TableSet, Every_row_has_one_owner_and_a_node_stores_only_its_share_and_its_backups) {
   for (const bool rotated : {false, true}) {
     std::vector<TableOptions> tables = {dense_options(40'003)};
     if (rotated) {

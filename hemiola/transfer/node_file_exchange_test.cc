@@ -21,11 +21,11 @@ class NodeFileExchangeTest : public testing::Test {
 
   NodeFileExchangeTest() {
     for (size_t i = 0; i < content_.size(); ++i) content_[i] = static_cast<char>(i % 251);
-    there_.write("large", content_);
-    there_.write("empty", "");
+    remote_folder_.write("large", content_);
+    remote_folder_.write("empty", "");
   }
 
-  void offer_files(Peer& peer) { peer.exchange.offer(files_in(there_.path(""))); }
+  void offer_files(Peer& peer) { peer.exchange.offer(files_in(remote_folder_.path(""))); }
 
   void answer(AskFile& ask) {
     if (before_answer_) before_answer_();
@@ -36,7 +36,7 @@ class NodeFileExchangeTest : public testing::Test {
     peer.bytes_sent += ask.answer.bytes.size();
   }
 
-  test::TempFolder there_, here_;
+  test::TempFolder remote_folder_, local_folder_;
   std::string content_ = std::string(3 * kFileChunk + 5, ' ');
   std::array<Peer, 2> peers_;
   std::function<void()> before_answer_;
@@ -47,10 +47,10 @@ class NodeFileExchangeTest : public testing::Test {
 TEST_F(NodeFileExchangeTest, A_file_comes_from_the_first_peer_that_has_it) {
   peers_[0].exchange.offer({});
   offer_files(peers_[1]);
-  exchange_.fetch("large", here_.path("copy"));
-  EXPECT_TRUE(here_.read("copy") == content_);
-  exchange_.fetch("empty", here_.path("empty"));
-  EXPECT_TRUE(here_.has("empty"));
+  exchange_.fetch("large", local_folder_.path("copy"));
+  EXPECT_TRUE(local_folder_.read("copy") == content_);
+  exchange_.fetch("empty", local_folder_.path("empty"));
+  EXPECT_TRUE(local_folder_.has("empty"));
 }
 
 TEST_F(NodeFileExchangeTest, When_the_sender_fails_another_peer_sends_only_the_rest) {
@@ -66,12 +66,12 @@ TEST_F(NodeFileExchangeTest, When_all_senders_fail_no_file_is_left) {
     peer.answers_until_failure = 1;
   }
   try {
-    exchange_.fetch("large", here_.path("copy"));
+    exchange_.fetch("large", local_folder_.path("copy"));
     ADD_FAILURE() << "the download succeeded";
   } catch (const Error& error) {
     EXPECT_EQ(error.code(), ErrorCode::unavailable);
   }
-  EXPECT_TRUE(names_in(here_.path("")).empty());
+  EXPECT_TRUE(names_in(local_folder_.path("")).empty());
 }
 
 TEST_F(NodeFileExchangeTest, A_download_waits_for_a_peer_that_has_not_made_its_offer) {
@@ -82,7 +82,7 @@ TEST_F(NodeFileExchangeTest, A_download_waits_for_a_peer_that_has_not_made_its_o
   EXPECT_TRUE(exchange_.read("large") == content_);
 }
 
-TEST_F(NodeFileExchangeTest, Other_names_than_those_of_an_exchange_are_refused_at_once) {
+TEST_F(NodeFileExchangeTest, A_name_without_the_exchange_prefix_is_refused_immediately) {
   EXPECT_THROW(exchange_.locate("large"), Error);
 }
 

@@ -8,21 +8,22 @@
 namespace hemiola {
 namespace {
 
-TEST(SendingStore, A_file_goes_to_whoever_leads_or_stays_here_if_that_node_is_gone) {
+TEST(SendingStore, A_file_is_uploaded_to_a_remote_leader_and_otherwise_stays_local) {
   const test::TempFolder here, there;
   SendingStore leader({}, NodeId{2}, 22), neighbour({}, NodeId{3}, 33);
   FileServer server({}, {}, [&](const std::string& name) { return leader.local_path_of(name); });
   const CallRunner run_call = [&](Call& call) {
-    auto& asked = static_cast<AskFile&>(call);
-    if (asked.to != NodeId{2}) throw Error("gone");
-    asked.answer = server.answer(NodeId{1}, asked.request);
+    auto& ask = static_cast<AskFile&>(call);
+    if (ask.to != NodeId{2}) throw Error("gone");
+    ask.answer = server.answer(NodeId{1}, ask.request);
   };
   SendingStore store(run_call, NodeId{1}, 11);
   std::filesystem::create_directory(here.path("a"));
   leader.enter(there.path("b"), there.path("safe"));
-  for (SendingStore* one : {&store, &neighbour}) one->enter(here.path("a"), here.path("a/safe"));
-  const auto write = [&](uint32_t leads, uint64_t instance, const std::string& name) {
-    store.follow({.node = NodeId{leads}, .instance = instance});
+  for (SendingStore* local_store : {&store, &neighbour})
+    local_store->enter(here.path("a"), here.path("a/safe"));
+  const auto write = [&](uint32_t leader_rank, uint64_t instance, const std::string& name) {
+    store.follow({.node = NodeId{leader_rank}, .instance = instance});
     Publisher file(here.path("a/") + name, store);
     file.write("abc", 3);
     file.commit();

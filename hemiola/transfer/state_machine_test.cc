@@ -11,16 +11,16 @@ class FileStateMachineTest : public testing::Test {
  protected:
   void on(Event event) {
     out_.clear();
-    machine_.on(event, Instant{}, out_);
+    state_machine_.on(event, Instant{}, out_);
   }
-  void hear(NodeId from, Kind kind, Bytes body) {
+  void receive(NodeId from, Kind kind, Bytes body) {
     on(MessageArrived{{from, NodeId{2}, Generation{1}, kind, std::move(body)}});
   }
   static Bytes request(uint64_t id) {
     return FileRequest{FileRequest::What::read, "a", 0, 9, {}}.encode(id);
   }
 
-  FileStateMachine machine_{40};
+  FileStateMachine state_machine_{40};
   Outbox out_;
 };
 
@@ -33,7 +33,7 @@ TEST_F(FileStateMachineTest, A_request_without_an_answer_is_sent_again_over_the_
   on(PeerUp{kServer, true});
   ASSERT_EQ(out_.sends.size(), 1u);
   for (const bool first : {true, false}) {
-    hear(kServer, Kind::give_file, FileAnswer{"", 7, Bytes::copy_of("abc")}.encode(41));
+    receive(kServer, Kind::give_file, FileAnswer{"", 7, Bytes::copy_of("abc")}.encode(41));
     EXPECT_EQ(out_.completions.size(), first ? 1u : 0u);
   }
   EXPECT_EQ(ask.answer.file_size, 7u);
@@ -63,8 +63,7 @@ TEST_F(FileStateMachineTest, An_impatient_request_fails_when_the_link_breaks) {
   EXPECT_EQ(ask.error, "node 0 does not answer");
 }
 
-TEST_F(FileStateMachineTest,
-       While_the_membership_changes_an_impatient_request_waits_for_seconds_only) {
+TEST_F(FileStateMachineTest, An_impatient_request_times_out_only_during_a_membership_change) {
   AskFile before, after;
   before.to = after.to = kServer;
   before.patient = after.patient = false;
@@ -81,7 +80,7 @@ TEST_F(FileStateMachineTest,
   EXPECT_EQ(out_.completions, std::vector<Call*>{&after});
 }
 
-TEST_F(FileStateMachineTest, A_file_for_a_dead_leader_does_not_hold_up_the_next_membership) {
+TEST_F(FileStateMachineTest, An_upload_to_a_failed_leader_does_not_delay_a_membership_change) {
   AskFile sent;
   sent.to = kServer, sent.request.what = FileRequest::What::write;
   on(CallPosted{&sent});
@@ -92,8 +91,8 @@ TEST_F(FileStateMachineTest, A_file_for_a_dead_leader_does_not_hold_up_the_next_
 }
 
 TEST_F(FileStateMachineTest, A_request_that_comes_twice_is_served_once) {
-  hear(kOther, Kind::ask_file, request(5));
-  hear(kOther, Kind::ask_file, request(5));
+  receive(kOther, Kind::ask_file, request(5));
+  receive(kOther, Kind::ask_file, request(5));
   NextFileRequest first, second;
   on(CallPosted{&first});
   EXPECT_EQ(out_.completions.size(), 1u);
@@ -108,13 +107,13 @@ TEST_F(FileStateMachineTest, A_request_that_comes_twice_is_served_once) {
   EXPECT_EQ(out_.sends[0].to, kOther);
 }
 
-TEST_F(FileStateMachineTest, Who_serves_hears_that_a_node_is_gone) {
+TEST_F(FileStateMachineTest, A_server_thread_is_notified_when_a_client_leaves_the_job) {
   on(PeerUp{kOther});
-  hear(kOther, Kind::ask_file, request(5));
+  receive(kOther, Kind::ask_file, request(5));
   on(PeerLost{kOther, "reset"});
   NextFileRequest next;
   on(CallPosted{&next});
-  EXPECT_TRUE(out_.completions.empty());  // it would ask again
+  EXPECT_TRUE(out_.completions.empty());  // the client may still reconnect and ask again
   on(Notice{MembershipChanged{{Generation{2}, {{kServer, "", 1, WorkerId{0}}}}}});
   ASSERT_EQ(out_.completions.size(), 1u);
   EXPECT_EQ(next.request.what, FileRequest::What::gone);
@@ -122,9 +121,9 @@ TEST_F(FileStateMachineTest, Who_serves_hears_that_a_node_is_gone) {
 }
 
 TEST_F(FileStateMachineTest, Unreadable_messages_are_dropped) {
-  hear(kOther, Kind::ask_file, Bytes::copy_of("?"));
+  receive(kOther, Kind::ask_file, Bytes::copy_of("?"));
   EXPECT_EQ(out_.lines.size(), 1u);
-  hear(kOther, Kind::give_file, Bytes::copy_of("?"));
+  receive(kOther, Kind::give_file, Bytes::copy_of("?"));
   EXPECT_TRUE(out_.completions.empty());
 }
 

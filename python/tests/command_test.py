@@ -1,4 +1,4 @@
-"""What the package's command `hemiola` adds to the program."""
+"""Tests what the Python package's `hemiola` command adds to the C++ executable, such as Parquet."""
 
 import subprocess
 import sys
@@ -12,7 +12,7 @@ from conftest import COMMAND, command, ratings
 RATINGS = ratings(5000).replace({"u1": 'Ann "the first", of Bath'})
 
 
-def test_a_parquet_file_is_learnt_and_scored_as_the_same_table_in_csv():
+def test_a_parquet_file_gives_the_same_model_and_predictions_as_a_csv_file():
     table = RATINGS.astype({"who": "category"}).sample(frac=1, random_state=1)  # with an index
     table.to_parquet("a.parquet")
     table.to_csv("b.csv", index=False)
@@ -35,14 +35,14 @@ def test_a_parquet_file_that_has_changed_is_read_again():
 @pytest.mark.parametrize("name, said", [("none.parquet", "there is no file none.parquet"),
                                         ("text.parquet", "text.parquet cannot be read"),
                                         ("lists.parquet", "lists.parquet cannot be read")])
-def test_a_parquet_file_that_cannot_be_read_gets_a_sentence(name, said):
+def test_an_unreadable_parquet_file_gives_a_clear_error(name, said):
     Path("text.parquet").write_text("user,item\n")
     pd.DataFrame({"user": [1], "items": [[1, 2]]}).to_parquet("lists.parquet")
     done = subprocess.run([*COMMAND, "train", name], capture_output=True, text=True, check=False)
     assert done.returncode == 1 and done.stderr.startswith(f"hemiola: {said}")
 
 
-def test_without_pyarrow_it_says_what_to_install():
+def test_without_pyarrow_the_error_says_what_to_install():
     RATINGS.to_parquet("a.parquet")
     script = ("import sys; sys.modules['pyarrow'] = None; from hemiola.__main__ import main;"
               "sys.exit(main())")

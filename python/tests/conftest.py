@@ -13,7 +13,7 @@ import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
 COMMAND = [sys.executable, "-m", "hemiola"]
-os.environ["RAY_AUTH_TOKEN"] = secrets.token_hex()  # else Ray leaves one in the home folder
+os.environ["RAY_AUTH_TOKEN"] = secrets.token_hex()  # or Ray writes a token to the home folder
 
 
 def pytest_addoption(parser):
@@ -32,16 +32,16 @@ def command(*words):
     return done.stdout
 
 
-def wait_until(holds, seconds=60):
+def wait_until(condition, seconds=60):
     end = time.monotonic() + seconds
-    while not (value := holds()):
-        assert time.monotonic() < end, "waited in vain"
+    while not (value := condition()):
+        assert time.monotonic() < end, "timed out waiting for the condition"
         time.sleep(0.02)
     return value
 
 
 def ratings(rows=60_000, seed=0):
-    """Users like the items whose number has the same rest of 4 as their own."""
+    """Ratings in which users like the items whose number equals their own modulo 4."""
     random = np.random.default_rng(seed)
     user, item = random.integers(400, size=rows), random.integers(300, size=rows)
     stars = 2 + 2 * (user % 4 == item % 4) + random.integers(-1, 2, rows)
@@ -49,7 +49,7 @@ def ratings(rows=60_000, seed=0):
 
 
 def clicks(rows=10_000, seed=0):
-    """They click only those."""
+    """Clicks in which users choose only the items whose number equals their own modulo 4."""
     random = np.random.default_rng(seed)
     user = random.integers(400, size=rows)
     return pd.DataFrame({"who": user, "what": 4 * random.integers(75, size=rows) + user % 4})

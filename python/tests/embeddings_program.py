@@ -15,7 +15,7 @@ import torch
 from torch import nn
 from torch.nn.functional import binary_cross_entropy_with_logits as log_loss
 
-BATCH_SIZE, STEPS, MOST_EPOCHS = 120, 130, 4
+BATCH_SIZE, STEPS, MAX_EPOCHS = 120, 130, 4
 NAME = Path(__file__).stem  # as `hemiola run` names the job
 
 
@@ -48,11 +48,11 @@ def predictions_of(model):
 def train(epochs, kills=False, **options):
     """With `kills`, node 0 fails in the second epoch, and its replacement trains in the third."""
     is_replacement = kills and os.environ["HEMIOLA_RESTARTS"] != "0"
-    is_doomed = kills and os.environ["RANK"] == "0" and not is_replacement
+    will_be_killed = kills and os.environ["RANK"] == "0" and not is_replacement
     torch.manual_seed(0)
     model = Model()
     optimizer = torch.optim.Adam(model.parameters())
-    scheduler = torch.optim.lr_scheduler.OneCycleLR(optimizer, 0.02, MOST_EPOCHS * STEPS)
+    scheduler = torch.optim.lr_scheduler.OneCycleLR(optimizer, 0.02, MAX_EPOCHS * STEPS)
     with hemiola.torch.join(model, optimizer, state=[scheduler], name=NAME, seed=5,
                             **options) as run:
         loader = run.loader(clicks(BATCH_SIZE * STEPS, seed=1), BATCH_SIZE)
@@ -65,9 +65,9 @@ def train(epochs, kills=False, **options):
                     log_loss(model(ids), labels).backward()
                 optimizer.step()
                 scheduler.step()
-                if is_doomed and step.number >= STEPS:
+                if will_be_killed and step.number >= STEPS:
                     os.kill(os.getpid(), signal.SIGKILL)
-            if is_doomed and epoch == 1:  # the others have taken all blocks
+            if will_be_killed and epoch == 1:  # the others have taken all blocks
                 os.kill(os.getpid(), signal.SIGKILL)
             while kills and epoch == 1 and not run.sum(is_replacement):
                 time.sleep(0.1)

@@ -1,4 +1,4 @@
-"""hemiola.torch.Embedding and EmbeddingBag: against PyTorch's own, in jobs, and from an export."""
+"""Tests hemiola.torch.Embedding and EmbeddingBag against PyTorch's modules, in jobs and exports."""
 
 import copy
 import json
@@ -27,7 +27,7 @@ IDS = torch.arange(-20, 20) * (2**57 + 1)  # PyTorch's modules get the indices i
 
 @pytest.fixture
 def join():
-    """hemiola.torch.join. The runs end with the test."""
+    """A wrapper of hemiola.torch.join whose runs are closed when the test ends."""
     runs = []
 
     def join(model, optimizer=None, **options):
@@ -37,7 +37,7 @@ def join():
     torch.manual_seed(0)
     yield join
     for run in runs:
-        with suppress(hemiola.Error), run:  # finishes it, or fails it after a mistake
+        with suppress(hemiola.Error), run:  # finishes the run, which raises if it has failed
             pass
 
 
@@ -98,9 +98,9 @@ def test_100_steps_match_pytorch(join, ours, theirs, mode, is_weighted, micro_ba
         optimizer.step()
         expected = reference.loss(ragged_bags(sum(batches, [])), "indices")
         expected.backward()
-        for own in optimizers:
-            own.step()
-            own.zero_grad()
+        for reference_optimizer in optimizers:
+            reference_optimizer.step()
+            reference_optimizer.zero_grad()
         batches.clear()
         assert (step.number, step.loss) == (number, pytest.approx(expected.item(), abs=1e-5))
     assert run.steps_done == 100 and (rows_of(model.bag) - initial).abs().max() > 0.1
@@ -117,17 +117,17 @@ def test_modules_that_share_a_table_take_one_step_and_need_no_dense_optimizer(jo
     optimizer = torch.optim.Adagrad([weight], lr=0.1)
     indices = torch.randint(len(IDS), (50, 4))
     for step in run.loader(TensorDataset(IDS[indices], indices), 8, num_workers=1):
-        for ids, own in step:  # a column, several columns, and ids that cannot be predicted
+        for ids, rows in step:  # a column, several columns, and ids that cannot be predicted
             (model[0](ids[:, 0]).relu_() * model[1](ids[:, 1:])
              * model[0](ids.flip(0))[:, 2]).mean().backward()
-            (weight[own[:, 0]].relu() * weight[own[:, 1:]].mean(1)
-             * weight[own.flip(0)][:, 2]).mean().backward()
+            (weight[rows[:, 0]].relu() * weight[rows[:, 1:]].mean(1)
+             * weight[rows.flip(0)][:, 2]).mean().backward()
         optimizer.step()
         optimizer.zero_grad()
     assert (rows_of(model[0]) - weight).abs().max() < 1e-5
 
 
-def test_views_of_a_batch_predict_the_ids_of_another():
+def test_the_position_of_ids_in_one_batch_locates_the_ids_in_another():
     def views(batch):
         return [batch["x"][1], batch["x"][1][:, 2], batch["x"][1][:, 1:3].unsqueeze(2),
                 batch["flat"].view(-1, 1)]
@@ -161,7 +161,7 @@ def test_a_short_last_batch_is_not_cut_into_single_examples(join):
     assert [len(share.positions) for share in shares] == [2, 2, 2, 2, 2, 3]
 
 
-def test_a_validation_loader_leaves_the_training_loss(join):
+def test_a_validation_loader_does_not_change_the_training_loss(join):
     model = Embedding("e", 2)
     run = join(model)
     for _ in run.epochs(1):
@@ -182,7 +182,7 @@ def test_the_loader_prefetches_the_next_step_and_pulls_all_tables_together(join,
     table_calls = model[0].source._calls
     for name in ("pull", "prefetch"):
         def spy(ids, *steps, name=name, call=getattr(table_calls, name)):
-            calls.append((name, {table: own.tolist() for table, own in ids.items()}))
+            calls.append((name, {table: keys.tolist() for table, keys in ids.items()}))
             return call(ids, *steps)
         monkeypatch.setattr(table_calls, name, spy)
     for step in run.loader(TensorDataset(torch.arange(512).view(-1, 2)), 1):
@@ -191,7 +191,8 @@ def test_the_loader_prefetches_the_next_step_and_pulls_all_tables_together(join,
     pulls = [ids for name, ids in calls if name == "pull" and ids][2:]  # after the first step
     prefetches = [ids for name, ids in calls if name == "prefetch" and ids]
     assert len(pulls) == 255 and all(ids.keys() == {"a", "b"} for ids in pulls)
-    assert len(prefetches) == 64 * 3 - 1  # all but the first step of each block, and the second
+    # Every step is prefetched except the first of each of the 64 blocks, and the run's second step.
+    assert len(prefetches) == 64 * 3 - 1
     assert all(calls.index(("prefetch", ids)) < calls.index(("pull", ids)) for ids in prefetches)
 
 
@@ -220,7 +221,7 @@ def test_a_backward_pass_after_the_loop_over_micro_batches_is_refused(join):
             loss.backward()
 
 
-def test_an_evaluation_creates_no_rows_under_schemes_whose_pulls_do():
+def test_an_evaluation_creates_no_rows_even_if_a_plain_pull_would():
     script = write_script("""
         import hemiola.torch, torch
         model = torch.nn.ModuleList(hemiola.torch.Embedding(name, 2) for name in ("a", "b"))
@@ -276,7 +277,7 @@ def test_wrong_arguments_of_a_look_up_raise_an_error(join):
     assert copy.deepcopy(model)[0].source is None
 
 
-def test_what_cannot_work_is_refused_with_its_name(join):
+def test_an_unsupported_configuration_raises_an_error_that_names_the_cause(join):
     def with_linear(**options):
         model = nn.Sequential(Embedding("e", 2), nn.Linear(2, 1, **options))
         return dict(model=model, optimizer=torch.optim.SGD(model.parameters()))
@@ -336,12 +337,12 @@ def test_a_scheduler_is_held_back_and_advanced_to_the_position_of_the_job(is_cha
         scheduler.step()
         assert schedule.end_step()
     schedule.begin_pass()
-    for index in [0, 4]:  # one that the program steps once in an epoch is left alone
+    for index in [0, 4]:  # a scheduler that the program steps once per epoch is left alone
         schedule.begin_step(index)
         assert not schedule.end_step() and optimizer.param_groups[0]["lr"] == 0.5**7
 
 
-def test_a_job_starts_from_pretrained_vectors_and_its_export_checks_the_model(join):
+def test_a_job_starts_from_pretrained_vectors_and_its_export_rejects_a_different_model(join):
     def make(hidden=300, name="a"):
         return nn.Sequential(Embedding(name, 2), nn.Linear(2, hidden))
 
@@ -365,15 +366,15 @@ def check_export():
 
 
 def test_a_job_survives_a_kill_resumes_on_other_nodes_and_predicts_the_same_from_its_export():
-    alone = embeddings_program.train(4)
+    single_node_loss = embeddings_program.train(4)
     check_export()
-    assert alone < 0.52  # guessing has 0.69, and the true odds have 0.49
+    assert single_node_loss < 0.52  # guessing gives 0.69, and the true probabilities give 0.49
     script = embeddings_program.__file__
     assert Job(script, 3, "kill", nodes=2).wait() == 0
     assert hemiola.load(embeddings_program.NAME).summary["survived"]["nodes_lost"] == 1
     assert Job(script, 4, nodes=3, options=["--resume"]).wait() == 0
     result = hemiola.load(embeddings_program.NAME).result
-    assert result["epoch"] == 4 and result["log_loss"] == pytest.approx(alone, rel=0.005)
+    assert result["epoch"] == 4 and result["log_loss"] == pytest.approx(single_node_loss, rel=0.005)
     check_export()
 
 
@@ -412,7 +413,7 @@ def run_example(name, monkeypatch, *arguments):
 
 def test_the_click_model_learns_generated_clicks(monkeypatch):
     result = run_example("clicks", monkeypatch, "--examples=30000", "--batch-size=256")
-    assert result["log_loss"] < 0.55  # the share of clicks alone gives 0.60
+    assert result["log_loss"] < 0.55  # predicting the mean click rate gives 0.60
 
 
 def test_the_click_model_reads_criteo_lines(monkeypatch):
@@ -424,6 +425,6 @@ def test_the_click_model_reads_criteo_lines(monkeypatch):
     assert result["log_loss"] < 0.1 and result["rows"] == 27
 
 
-def test_the_two_towers_learn(monkeypatch):
+def test_the_two_tower_model_learns(monkeypatch):
     result = run_example("two_towers", monkeypatch, "--visits=20000")
-    assert result["recall_at_20"] > 0.2  # guessing has 0.01
+    assert result["recall_at_20"] > 0.2  # guessing gives 0.01

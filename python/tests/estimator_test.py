@@ -1,4 +1,4 @@
-"""What the estimators make of unknown ids, doubtful columns, weights, seeds and a second fit."""
+"""Tests how the estimators handle unknown ids, ambiguous columns, weights, seeds and refitting."""
 
 import os
 import pickle
@@ -44,7 +44,7 @@ def items_of(best):
     return [item for item, _ in best]
 
 
-def test_unknown_ids_get_the_mean_and_the_known_bias_and_count_in_the_error(rated):
+def test_unknown_ids_are_predicted_from_the_mean_and_known_biases_and_count_in_the_rmse(rated):
     assert rated.predict([("nobody", -1)]) == pytest.approx(RATINGS.rating.mean(), abs=1e-3)
     by_item = rated.predict([("nobody", item) for item in rated.items_])
     assert np.corrcoef(by_item, rated.item_factors_[:, -1])[0, 1] > 0.999
@@ -53,7 +53,7 @@ def test_unknown_ids_get_the_mean_and_the_known_bias_and_count_in_the_error(rate
     assert rated.evaluate(later) == {"rmse": pytest.approx(rmse), "unknown": len(later) - 3}
 
 
-def test_clicks_of_unknown_users_are_ranked_by_popularity_and_unknown_items_are_missed(clicked):
+def test_unknown_users_get_popular_items_and_unknown_items_count_as_misses(clicked):
     share = CLICKS.item.value_counts() / CLICKS.user.nunique()
     best = clicked.recommend([1, "nobody"], 5)[1]
     assert [score for _, score in best] == pytest.approx(list(share[:5]))
@@ -119,7 +119,7 @@ def test_each_form_of_weights_gives_the_same_model():
 @pytest.mark.parametrize("name, third, kind", [
     ("price", 50 + 100.5 * RATINGS.rating, "ranking"), ("quantity", RATINGS.rating, "ranking"),
     ("liked", 1, "ranking"), ("grade", np.sort(RATINGS.rating), "mf")])
-def test_a_third_column_means_what_it_does_to_the_command_line(recwarn, name, third, kind):
+def test_a_third_column_is_interpreted_as_on_the_command_line(recwarn, name, third, kind):
     table = RATINGS[["user", "item"]].assign(**{name: third})
     table.to_csv("shop.csv", index=False)
     command("train", "shop.csv", "train.epochs=1")
@@ -145,9 +145,9 @@ def test_timestamps_and_huge_values_are_not_learnt_as_ratings():
         assert Recommender(epochs=1).fit(times).run_.settings["model.kind"] == "ranking"
     with pytest.raises(hm.Error, match="timestamps"):
         Recommender(epochs=1).fit(times, columns=[0, 1, 2])
-    spoilt = RATINGS.assign(rating=np.where(RATINGS.index == 12_344, 1e30, RATINGS.rating))
-    spoilt.to_csv("spoilt.csv", index=False)
-    for events in spoilt, "spoilt.csv":
+    corrupted = RATINGS.assign(rating=np.where(RATINGS.index == 12_344, 1e30, RATINGS.rating))
+    corrupted.to_csv("spoilt.csv", index=False)
+    for events in corrupted, "spoilt.csv":
         with pytest.raises(hm.Error, match="rating number 12345 "):
             Recommender().fit(events)
 
@@ -170,8 +170,8 @@ def test_a_random_state_warns_where_it_cannot_reproduce_the_fit(team):
 @pytest.mark.parametrize("name", ["ratings", "clicks", "graph"])
 def test_the_default_fit_ends_by_training_on_all_data(name):
     cls, data = FITS[name]
-    once = data.itertuples(index=False) if isinstance(data, pd.DataFrame) else iter(data)
-    model, partial = cls(workers=1).fit(once), cls(workers=1, refit=False).fit(data)
+    iterator = data.itertuples(index=False) if isinstance(data, pd.DataFrame) else iter(data)
+    model, partial = cls(workers=1).fit(iterator), cls(workers=1, refit=False).fit(data)
     assert model.run_.result == partial.run_.result
     whole = cls(workers=1, epochs=model.run_.result["epoch"]).fit(data)
     assert (values(model) == values(whole)).all()
@@ -184,10 +184,10 @@ def test_an_interrupted_refit_keeps_the_model_of_the_first_training(monkeypatch)
 
     def interrupt(*_):
         raise KeyboardInterrupt
-    wanted, train = Recommender(refit=False).fit(CLICKS), hm._program.train
+    expected, train = Recommender(refit=False).fit(CLICKS), hm._program.train
     monkeypatch.setattr(hm._program, "train", train_once)
     with pytest.warns(UserWarning, match="interrupted"):
-        assert (values(Recommender().fit(CLICKS)) == values(wanted)).all()
+        assert (values(Recommender().fit(CLICKS)) == values(expected)).all()
 
 
 @pytest.mark.parametrize("nodes", [1, 2])
@@ -205,14 +205,14 @@ def test_a_warm_start_keeps_old_ids_and_learns_new_ones(events):
     is_new = events.item % 10 == 0
     model = Recommender(warm_start=True, workers=1).fit(events[~is_new])
     epochs, user = model.run_.result["epoch"], events.user[0]
-    model = pickle.loads(pickle.dumps(model.fold_in(events[is_new][:5])))  # no optimiser's state
+    model = pickle.loads(pickle.dumps(model.fold_in(events[is_new][:5])))  # has no optimizer state
     model.fit(events[is_new])
     assert set(model.items_) == set(events.item) and model.run_.result["epoch"] == epochs
     assert set(items_of(model.recommend(user, 999))) == (
         set(events.item) - set(events.item[events.user == user]))
 
 
-def test_a_warm_start_refuses_a_model_of_another_form():
+def test_a_warm_start_refuses_an_incompatible_model():
     with pytest.raises(hm.Error, match="kind ranking"):
         Recommender(epochs=1, warm_start=True).fit(CLICKS).fit(RATINGS)
     narrow = Recommender(epochs=1, factors=3, warm_start=True).fit(CLICKS)

@@ -31,7 +31,7 @@ def kinds(events):
     return [event["event"] for event in events if event["event"] != "progress"]
 
 
-def test_the_callback_gets_what_the_events_file_gets_before_finish_returns():
+def test_the_callback_gets_the_same_events_as_the_file_before_finish_returns():
     events = []
     run = train(hemiola.Run(quiet=True, on_event=events.append, _events_file="events.jsonl"))
     run.checkpoint()
@@ -84,7 +84,7 @@ def test_missed_events_are_reported(monkeypatch):
 
 @pytest.mark.parametrize("mistake", [lambda run: 1 / 0, lambda run: sys.exit(1),
                                      lambda run: run.barrier(), lambda run: run.finish()])
-def test_a_mistake_in_the_callback_is_one_warning_and_the_job_continues(mistake):
+def test_an_error_in_the_callback_gives_one_warning_and_the_job_continues(mistake):
     events = []
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")
@@ -102,7 +102,7 @@ def test_a_callback_must_be_callable():
 
 @pytest.mark.parametrize("ending, code", [("", 0), ("raise KeyError", 1)])
 @pytest.mark.parametrize("is_stuck", [False, True])
-def test_a_script_exits_after_its_events_or_without_a_stuck_callback(is_stuck, ending, code):
+def test_an_exiting_script_delivers_its_events_unless_the_callback_is_stuck(is_stuck, ending, code):
     job = Job(write_script(f"""
         import json, threading
         import hemiola, hemiola._events
@@ -141,21 +141,21 @@ def test_the_sums_of_a_mean_are_not_reported_as_a_loss():
     assert {event["loss"] for event in events if event["event"] == "progress"} == {0}
 
 
-def elements_shown(thing):
+def elements_shown(displayed):
     """The tags and attributes of the HTML that a notebook would show."""
     elements, parser = [], html.parser.HTMLParser()
     parser.handle_starttag = lambda tag, attributes: elements.append((tag, dict(attributes)))
-    parser.feed(thing._repr_html_())
+    parser.feed(displayed._repr_html_())
     return elements
 
 
-def page_shown(thing):
-    [frame] = [attributes for tag, attributes in elements_shown(thing) if tag != "pre"]
+def page_shown(displayed):
+    [frame] = [attributes for tag, attributes in elements_shown(displayed) if tag != "pre"]
     assert frame["sandbox"] == "allow-scripts"
     return frame["srcdoc"]
 
 
-def test_a_run_shows_itself_before_during_and_after_training():
+def test_a_run_is_displayed_in_a_notebook_before_during_and_after_training():
     run = hemiola.join(quiet=True, folder='a"><script>&amp;')
     assert elements_shown(run) == [("p", {})]
     train(run)
@@ -184,7 +184,7 @@ def test_reports_are_found_by_name_compared_and_saved():
             hemiola.report(wrong)
 
 
-def test_an_estimator_shows_its_fit_but_does_not_save_the_record():
+def test_a_fitted_estimator_displays_its_report_but_does_not_save_it():
     model = hemiola.Recommender(epochs=1, workers=1)
     assert model._repr_html_() is None
     assert page_shown(model.fit(clicks())) == hemiola.report(model).html

@@ -1,12 +1,12 @@
 """The faults that the programs of transformers_test.py and lightning_test.py inflict on themselves.
 
 Each program runs on two nodes, and its leader is killed twice. The survivor waits for each
-replacement at a chosen point, so that it has to catch up from there. After the second kill, the
-job's logs and decisions rest on what the first replacement has received.
+replacement at a chosen point, so that the replacement has to catch up from there. After the second
+kill, the job's logs and decisions depend on the state that the first replacement has received.
 
-The programs for local steps have no run on one machine to be compared with. They note every
-micro-batch and every collective operation instead, from which the tests work out what must be
-logged. Their leader is killed once.
+The programs that use local steps cannot be compared with a run on one node. Instead they record
+every micro-batch and every collective operation in shared files (see `note`), from which the tests
+compute what must be logged. Their leader is killed once.
 """
 
 import hashlib
@@ -18,11 +18,12 @@ from pathlib import Path
 
 from jobs import Job
 
-KILLED_AFTER, JOINED_AFTER = 11, 13  # local steps; the nodes add up their tallies after 9, 12, 15
+# These count local steps. The nodes sum the values that they log after steps 9, 12 and 15.
+KILLED_AFTER, JOINED_AFTER = 11, 13
 
 
 def kill_first_at(fault):
-    """Kills the one process of the job that gets here first."""
+    """Kills the first process of the job that calls this with the given name of a fault."""
     try:
         os.symlink(str(os.getpid()), fault)
     except FileExistsError:
@@ -30,10 +31,10 @@ def kill_first_at(fault):
     os.kill(os.getpid(), signal.SIGKILL)
 
 
-def wait_until(holds):
+def wait_until(condition):
     deadline = time.monotonic() + 200
-    while not holds():
-        assert time.monotonic() < deadline, "waited in vain"
+    while not condition():
+        assert time.monotonic() < deadline, "timed out waiting for the condition"
         time.sleep(0.05)
 
 
@@ -66,19 +67,19 @@ def hash_of(tensors):
 
 
 def note_operations(run, steps_done):
-    """Notes each collective operation of the run, and after how many steps it is called."""
-    def noting(name, method):
+    """Records each collective operation of the run, and after how many steps it is called."""
+    def recording_wrapper(name, method):
         def call(*arguments):
             note("operations", [steps_done(), name])
             return method(*arguments)
         return call
 
     for name in ("sum", "once", "barrier", "blocks"):
-        setattr(run, name, noting(name, getattr(run, name)))
+        setattr(run, name, recording_wrapper(name, getattr(run, name)))
 
 
 def steps_with_operations():
-    """Returns the steps that any operation has followed, and those with one that averages."""
+    """Returns the steps followed by any collective operation, and those followed by averaging."""
     operations = notes("operations")
     return {step for step, _ in operations}, {step for step, name in operations if name != "sum"}
 
@@ -86,7 +87,7 @@ def steps_with_operations():
 def inflict_faults_between_local_steps(run, steps_done):
     note("begun", steps_done)
     if steps_done == KILLED_AFTER and run.is_leader:
-        # The other node must have the result of the last sum, or it would repeat that alone.
+        # The other node must have the result of the last sum, or it would redo the sum alone.
         wait_until(lambda: notes("begun").count(KILLED_AFTER - 1) == 2)
         kill_first_at("kill")
     if steps_done == JOINED_AFTER:
@@ -99,7 +100,7 @@ def note_micro_batch(step, **values):
 
 
 def counted_micro_batches(first_step, last_step):
-    """Leaves out those that the killed process has computed after its last sum."""
+    """The micro-batches of these steps, except those of the killed process after its last sum."""
     killed = int(os.readlink("kill")) if os.path.islink("kill") else None
     return [noted for noted in notes("micro_batches") if first_step <= noted["step"] <= last_step
             and not (noted["process"] == killed and noted["step"] > 9)]

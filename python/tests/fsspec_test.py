@@ -51,7 +51,7 @@ if run.is_leader:
 def endpoint():
     server = moto_server.ThreadedMotoServer("127.0.0.1", 0, verbose=False)
     server.start()
-    yield f"http://localhost:{server.get_host_and_port()[1]}"  # a name, which must be looked up
+    yield f"http://localhost:{server.get_host_and_port()[1]}"  # a host name forces a lookup
     server.stop()
 
 
@@ -72,7 +72,7 @@ def url(s3):
     return f"s3://{bucket}/job"
 
 
-def start_afresh():
+def reset_local_files():
     shutil.rmtree("runs", ignore_errors=True)
     Path("result.json").unlink(missing_ok=True)
     Path("job.py").write_text(PROGRAM)
@@ -80,7 +80,7 @@ def start_afresh():
 
 def train(url, epochs, nodes=None):
     """Runs the program without any file of an earlier run, alone or under `hemiola run`."""
-    start_afresh()
+    reset_local_files()
     launcher = [*COMMAND, "run", "-n", str(nodes)] if nodes else []
     words = [*launcher, sys.executable, "job.py", url, str(epochs)]
     return subprocess.run(words, capture_output=True, text=True, timeout=120)
@@ -93,7 +93,7 @@ def result_of(done):
 
 def train_under_another_launcher(url, epochs, nodes):
     """Each node has its own working directory, as if it had its own machine."""
-    start_afresh()
+    reset_local_files()
     with socket.create_server(("127.0.0.1", 0)) as unused:
         port = unused.getsockname()[1]
     processes = []
@@ -103,7 +103,7 @@ def train_under_another_launcher(url, epochs, nodes):
             "RANK": str(rank),
             "WORLD_SIZE": str(nodes),
             "MASTER_ADDR": "127.0.0.1",
-            "MASTER_PORT": str(port - 1),  # Hemiola takes the next one
+            "MASTER_PORT": str(port - 1),  # Hemiola uses MASTER_PORT + 1
         }
         words = [sys.executable, "../job.py", url, str(epochs)]
         processes.append(subprocess.Popen(words, cwd=f"node{rank}", env=os.environ | variables))
@@ -115,7 +115,7 @@ def train_under_another_launcher(url, epochs, nodes):
     return json.loads(Path("node0/result.json").read_text())
 
 
-def stored(s3, url):
+def stored_checkpoints(s3, url):
     """Returns the folders at the URL, oldest first, and expects each of them to be complete."""
     folders = sorted(s3.ls(url))
     assert all(s3.exists(f"{folder}/manifest.json") for folder in folders)
@@ -128,24 +128,24 @@ def test_a_job_resumes_without_local_files_on_other_numbers_of_nodes(s3, url):
     assert result_of(train(url, 4, nodes=3))["epochs"] == 2
     assert train_under_another_launcher(url, 6, nodes=2)["epochs"] == 2
     assert result_of(train(url, 8)) == {"hash": expected, "epochs": 2}
-    assert len(stored(s3, url)) == 2
+    assert len(stored_checkpoints(s3, url)) == 2
 
 
-def test_incomplete_and_damaged_checkpoints_are_passed_over_but_never_all(s3, url):
+def test_bad_checkpoints_are_skipped_and_the_job_fails_if_all_are_damaged(s3, url):
     result_of(train(url, 1))
     expected = result_of(train(url, 2))["hash"]
-    newest = stored(s3, url)[-1]
+    newest = stored_checkpoints(s3, url)[-1]
     s3.pipe_file(f"{newest}/state.bin", bytes(s3.size(f"{newest}/state.bin")))
     s3.pipe_file(f"{url}/ckpt-000050/state.bin", b"an upload that was interrupted")
     assert result_of(train(url, 2))["hash"] == expected
-    assert newest not in stored(s3, url)
+    assert newest not in stored_checkpoints(s3, url)
 
-    before = stored(s3, url)
+    before = stored_checkpoints(s3, url)
     for folder in before:
         s3.rm_file(f"{folder}/state.bin")
     assert train(url, 2).returncode != 0
     assert not Path("result.json").exists()
-    assert stored(s3, url) == before
+    assert stored_checkpoints(s3, url) == before
 
 
 def test_a_new_connection_can_be_made_while_the_interpreter_exits(s3, url):
@@ -158,11 +158,11 @@ remote = RemoteCheckpoints("{url}")
 atexit.register(lambda: (remote.upload("{newest}"), remote.close()))
 """
     subprocess.run([sys.executable, "-c", script], check=True, timeout=120)
-    assert len(stored(s3, url)) == 1
+    assert len(stored_checkpoints(s3, url)) == 1
 
 
 @pytest.mark.parametrize("nodes", [None, 2])
-def test_a_store_that_refuses_uploads_costs_no_training_but_shows_in_the_exit_code(nodes):
+def test_failed_uploads_do_not_stop_training_but_show_in_the_exit_code(nodes):
     Path("store").symlink_to("nowhere")  # it looks empty, but no folder can be made there
     done = train(f"file://{Path.cwd()}/store", 3, nodes)
     assert done.returncode == 75, done.stderr

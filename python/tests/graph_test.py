@@ -1,4 +1,4 @@
-"""The facts that KnowledgeGraph.evaluate leaves out of its ranks."""
+"""Tests which known facts KnowledgeGraph.evaluate filters out when it computes ranks."""
 
 import warnings
 from pathlib import Path
@@ -21,7 +21,7 @@ def file_of(name, facts):
 
 
 @pytest.mark.parametrize("from_file", [False, True])
-def test_ranks_leave_out_known_facts_and_those_that_fit_held_out(from_file):
+def test_ranks_filter_out_known_facts_and_facts_held_out_during_the_fit(from_file):
     model = hm.KnowledgeGraph(dim=4, epochs=1, workers=1, settings={"data.hold_out": 0.2})
     model.fit(file_of("train.txt", TRAIN) if from_file else TRAIN)
     with pytest.warns(UserWarning, match="known="):

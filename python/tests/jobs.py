@@ -4,7 +4,7 @@
     job.wait_for("nodes_changed", nodes=3)
     assert job.wait() == 0
 
-A script acts on its own faults, for example by killing itself at a certain step if RANK is 0 and
+A script injects its own faults, for example by killing itself at a certain step if RANK is 0 and
 HEMIOLA_RESTARTS is 0. That needs no timing, so tests do not depend on the machine's load.
 """
 
@@ -18,7 +18,7 @@ import textwrap
 import time
 from pathlib import Path
 
-TIMEOUT_S = 240  # against hangs only
+TIMEOUT_S = 240  # only a guard against hangs
 _numbers = itertools.count(1)
 
 
@@ -68,12 +68,12 @@ class Job:
     def events(self, kind, **fields):
         return events_in(self._events, kind, **fields)
 
-    def wait_until(self, holds):
-        """Waits until `holds` returns something true, and returns that. The job must not end."""
+    def wait_until(self, condition):
+        """Waits until `condition` returns a true value, and returns it. The job must not end."""
         end = time.monotonic() + TIMEOUT_S
         while True:
             has_ended = self.process.poll() is not None
-            if value := holds():
+            if value := condition():
                 return value
             assert not has_ended and time.monotonic() < end, self.output
             time.sleep(0.02)

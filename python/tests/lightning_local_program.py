@@ -16,7 +16,7 @@ import hemiola.lightning
 has_faults = len(sys.argv) > 1
 
 
-class NotingClassifier(program.Classifier if has_faults else program.WithMetric):
+class RecordingClassifier(program.Classifier if has_faults else program.WithMetric):
     def training_step(self, batch, batch_idx):
         loss = super().training_step(batch, batch_idx)
         faults.note_micro_batch(self.global_step + 1, loss=loss.item(), weight=len(batch[0]),
@@ -42,13 +42,13 @@ class Observer(pl.Callback):
 
 
 saver = pl.callbacks.ModelCheckpoint("all", "{step}", every_n_train_steps=6, save_top_k=-1)
-by_the_clock = pl.callbacks.ModelCheckpoint("daily", train_time_interval=timedelta(days=1))
+timed_saver = pl.callbacks.ModelCheckpoint("daily", train_time_interval=timedelta(days=1))
 trainer = program.make(
     hemiola.lightning.Strategy(scheme=sys.argv[1] if has_faults else "exact"),
-    callbacks=[Observer(), saver, by_the_clock], max_epochs=4, max_time=timedelta(days=1),
+    callbacks=[Observer(), saver, timed_saver], max_epochs=4, max_time=timedelta(days=1),
     log_every_n_steps=3, val_check_interval=1.0, check_val_every_n_epoch=2, num_sanity_val_steps=0,
     **{} if has_faults else {"accumulate_grad_batches": 1, "limit_train_batches": 6})
-module = NotingClassifier()
+module = RecordingClassifier()
 result = program.result_of(trainer, module)
 # Each node counts its own batches in BatchNorm's integer buffer.
 floats = [tensor for tensor in module.state_dict().values() if tensor.is_floating_point()]

@@ -57,7 +57,7 @@ class Classifier(pl.LightningModule):
 
 
 class WithMetric(Classifier):
-    """Collects over the batches of a validation, which can therefore not be shared."""
+    """Accumulates a metric over the validation batches, so the nodes cannot divide them."""
 
     def __init__(self, is_random=True):
         super().__init__(is_random)
@@ -105,7 +105,7 @@ class FailingClassifier(Classifier):
         super().validation_step(batch, batch_idx)
 
 
-class Waiting(pl.Callback):
+class WaitForReplacements(pl.Callback):
     def on_validation_end(self, trainer, module):
         if trainer.global_step == 14:  # in the middle of an epoch, between validating and saving
             wait_for_joins(1)
@@ -115,5 +115,5 @@ class Waiting(pl.Callback):
 
 
 if __name__ == "__main__":
-    note("results", result_of(make(plugins=FailingIO(), callbacks=[Waiting()]),
+    note("results", result_of(make(plugins=FailingIO(), callbacks=[WaitForReplacements()]),
                               FailingClassifier()))

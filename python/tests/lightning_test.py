@@ -1,4 +1,4 @@
-"""Lightning. Importing it takes seconds, so few tests start a job of nodes."""
+"""Tests the Lightning strategy. Importing Lightning is slow, so few tests start several nodes."""
 
 import csv
 import shutil
@@ -34,7 +34,7 @@ def checkpoints(folder):
     return {path.name: torch.load(path) for path in Path(folder, VERSION, "checkpoints").iterdir()}
 
 
-def test_kills_of_the_leader_and_joins_change_nothing():
+def test_leader_failures_and_joins_do_not_change_the_model_logs_or_checkpoints():
     trainer = program.make()
     alone = program.result_of(trainer, program.Classifier())
     assert 20 <= alone["step"] < 72, "it must stop early, and after the second kill"
@@ -50,7 +50,7 @@ def test_kills_of_the_leader_and_joins_change_nothing():
             assert checkpoint[part] == expected[name][part]
         torch.testing.assert_close(checkpoint["state_dict"], expected[name]["state_dict"],
                                    atol=0, rtol=0)
-    # The nodes have shared the six batches of a validation.
+    # The nodes have divided the six batches of a validation among themselves.
     assert notes("validated").count(2) == 6
 
     folder = "runs/lightning_program/1"
@@ -74,7 +74,7 @@ def test_local_steps_log_the_whole_job_and_save_the_averaged_model(scheme, has_f
     for step, loss in by_step["loss_step"].items():
         expected = faults.mean_loss(faults.counted_micro_batches(step, step))
         assert loss == pytest.approx(expected, rel=1e-5)
-    for step in (12, 18, 24):  # a micro-batch of the first epoch's exact steps may be noted twice
+    for step in (12, 18, 24):  # the first epoch's exact steps may record a micro-batch twice
         counted = faults.counted_micro_batches(step - 5, step)
         assert by_step["loss_epoch"][step] == pytest.approx(faults.mean_loss(counted), rel=1e-5)
         assert by_step["indices"][step] == sum(noted["index"] for noted in counted
@@ -104,7 +104,7 @@ def test_weight_averaging_is_refused_under_an_averaging_scheme():
     (program.Classifier, {}),
     (program.WithMetric, {"val_check_interval": 1.0}),
     (program.Classifier, {"accumulate_grad_batches": 1, "limit_train_batches": 9})])
-def test_alone_it_agrees_with_the_original(kind, options):
+def test_a_single_node_matches_the_default_strategy_of_lightning(kind, options):
     options = options | {"max_epochs": 3}
     ours = fit_alone(program.make(folder="ours", **options), kind(is_random=False))
     original = kind(is_random=False)
@@ -115,7 +115,7 @@ def test_alone_it_agrees_with_the_original(kind, options):
     assert checkpoints("ours").keys() == checkpoints("original").keys()
 
 
-def test_it_resumes_from_its_own_checkpoint_in_the_middle_of_an_epoch():
+def test_training_resumes_from_a_lightning_checkpoint_in_the_middle_of_an_epoch():
     saver = pl.callbacks.ModelCheckpoint("all", "{step}", every_n_train_steps=9, save_top_k=-1)
     whole = fit_alone(program.make(max_epochs=3, callbacks=[saver]), program.Classifier())
     resumed = fit_alone(program.make(max_epochs=3), program.Classifier(),

@@ -18,36 +18,37 @@ from sklearn.utils.estimator_checks import check_estimator
 IRIS = datasets.load_iris(as_frame=True)
 
 
-def distance(X, y, weights=None, how=None, **params):
-    """The mean share of probability that the exact minimum puts elsewhere."""
+def distance_from_exact_solution(X, y, weights=None, how=None, **params):
+    """The mean total variation distance between our probabilities and those of an exact solver."""
     ours = hm.LogisticRegression(**params, **how or {}).fit(X, y, weights)
     exact = linear_model.LogisticRegression(solver="newton-cholesky", **params).fit(X, y, weights)
     return np.abs(ours.predict_proba(X) - exact.predict_proba(X)).sum(1).mean() / 2
 
 
 @pytest.mark.parametrize("name", ["iris", "wine", "breast_cancer", "digits"])
-def test_it_finds_the_minimum_without_scaled_features(name):
-    assert distance(*getattr(datasets, f"load_{name}")(return_X_y=True)) < 0.01
+def test_fit_finds_the_minimum_without_scaled_features(name):
+    assert distance_from_exact_solution(*getattr(datasets, f"load_{name}")(return_X_y=True)) < 0.01
 
 
 @pytest.mark.parametrize("classes", [2, 5])
 @pytest.mark.parametrize("how", [{}, {"nodes": 4},
                                  {"nodes": 2, "settings": {"sync.scheme": "bsp"}}])
-def test_sparse_examples_have_weights_on_any_number_of_nodes(classes, how):
+def test_weighted_sparse_examples_match_scikit_learn_on_any_number_of_nodes(classes, how):
     random = np.random.default_rng(0)
     X = scipy.sparse.random_array((30_000, 50), density=0.2, rng=random)
     y = (X @ random.normal(size=(50, classes)) + random.gumbel(size=(30_000, classes))).argmax(1)
-    assert distance(X, y, 1 + 4.0 * (y == 0), how, C=0.01, class_weight={1: 2}) < 0.01
+    assert distance_from_exact_solution(X, y, 1 + 4.0 * (y == 0), how, C=0.01,
+                                        class_weight={1: 2}) < 0.01
 
 
-def test_it_works_inside_scikit_learn():
+def test_the_estimator_works_in_a_pipeline_and_a_grid_search():
     steps = pipeline.make_pipeline(preprocessing.StandardScaler(), hm.LogisticRegression())
     search = model_selection.GridSearchCV(steps, {"logisticregression__C": np.array([1e-4, 10])},
                                           cv=2, scoring="neg_log_loss", error_score="raise")
     assert search.fit(IRIS.data, IRIS.target).best_params_ == {"logisticregression__C": 10}
 
 
-def test_it_passes_the_checks_of_scikit_learn_except_the_listed_ones():
+def test_the_estimator_passes_the_checks_of_scikit_learn_except_the_listed_ones():
     stochastic = "stochastic steps end near the minimum, not within the 1e-7 that the check asks"
     expected_failures = {
         "check_sample_weight_equivalence_on_dense_data": stochastic,
@@ -83,29 +84,29 @@ def test_softmax_as_a_kind_of_model_still_trains_and_loads():
     command("train", "iris.svm", "model.kind=softmax")
     run = hm.load("iris")
     assert (run.settings["model.kind"], run.settings["model.loss"]) == ("linear", "softmax")
-    said, table = command("predict", "iris", "--input", "iris.svm"), run.vectors()[1]
+    output, table = command("predict", "iris", "--input", "iris.svm"), run.vectors()[1]
     probabilities = run.model.predict_proba(X)
-    # Make the manifest one of version 0.1.
+    # Rewrite the manifest as version 0.1 would have written it.
     manifest = json.loads((run.path / "model/manifest.json").read_bytes())
     manifest["model"] = manifest["settings"]["model.kind"] = "softmax"
     del manifest["settings"]["model.loss"]
     write_manifest(run.path / "model", manifest)
-    assert command("predict", "iris", "--input", "iris.svm") == said
+    assert command("predict", "iris", "--input", "iris.svm") == output
     assert (hm.load("iris").vectors()[1] == table).all()
     assert (hm.load("iris").model.predict_proba(X) == probabilities).all()
 
 
 @pytest.mark.parametrize("loss", ["squared", "softmax"])
 def test_the_table_of_a_run_predicts_as_its_model_does(loss):
-    X, y = noisy()
+    X, y = noisy_examples()
     X += 3
     labels = 100 + X[:, 0] if loss == "squared" else y
     datasets.dump_svmlight_file(X, labels, "x.svm", zero_based=False)
     command("train", "x.svm", f"model.loss={loss}", "train.epochs=20")
-    said = np.loadtxt(command("predict", "x", "--input", "x.svm").splitlines(), ndmin=2)[:, -1]
+    output = np.loadtxt(command("predict", "x", "--input", "x.svm").splitlines(), ndmin=2)[:, -1]
     sums = np.c_[X, np.ones(len(X))] @ hm.load("x").vectors()[1][:, 0]
     expected = sums if loss == "squared" else 1 / (1 + np.exp(-abs(sums)))
-    assert said == pytest.approx(expected, 1e-4)
+    assert output == pytest.approx(expected, 1e-4)
 
 
 @pytest.mark.parametrize("arguments, said", [
@@ -113,12 +114,12 @@ def test_the_table_of_a_run_predicts_as_its_model_does(loss):
     (([[1], [2]], [0]), "each of the 2 rows"), (([[1], [2]], [1, 1]), "one class"),
     (([[1], [2]], [0.5, 1]), "continuous"), (([[1], [2]], [0, 1], [1, -1]), "0 or more"),
     (([[1], [2]], [0, 1], [0, 0]), "weight zero")])
-def test_a_mistake_gets_a_sentence(arguments, said):
+def test_invalid_data_raises_an_error_that_names_the_cause(arguments, said):
     with pytest.raises(hm.Error, match=said):
         hm.LogisticRegression().fit(*arguments)
 
 
-def noisy():
+def noisy_examples():
     random = np.random.default_rng(1)
     X = random.normal(size=(300, 3))
     return X, (X[:, 0] + 0.5 * random.normal(size=300) > 0) * 1
@@ -128,13 +129,13 @@ def noisy():
 @pytest.mark.parametrize("names", [[b"a", b"c"], [False, True], ["x", "yy"],
                                    [datetime.date(2020, 1, 1), datetime.date(2021, 1, 1)]])
 def test_labels_of_any_kind_come_back_from_a_pickle(names):
-    X, y = noisy()
+    X, y = noisy_examples()
     model = pickle.loads(pickle.dumps(hm.LogisticRegression().fit(X, np.array(names)[y])))
     assert model.classes_.tolist() == names and model.score(X, np.array(names)[y]) > 0.8
 
 
-def test_it_says_when_it_ends_far_from_the_minimum():
-    X, y = noisy()
+def test_fit_warns_when_it_ends_far_from_the_minimum():
+    X, y = noisy_examples()
     outlier = X.copy()
     outlier[0, 0] = 99999 * (2 * y[0] - 1)
     for hard in X + 1.7e9, np.c_[X[:, 1] * 100, X[:, 1] * 100 + X[:, 0]], outlier:
@@ -151,7 +152,7 @@ def test_classes_that_are_only_held_out_do_not_shift_the_labels():
 
 @pytest.mark.parametrize("index", [3, -1, 2**32 + 1])
 def test_indices_beyond_the_columns_are_refused(index):
-    X, y = noisy()
+    X, y = noisy_examples()
     X = scipy.sparse.csr_array(X)
     X.indices, X.indptr = X.indices.astype("i8"), X.indptr.astype("i8")
     X.indices[2] = index
@@ -168,7 +169,7 @@ def test_a_warm_start_refuses_reordered_columns():
 
 
 def rare_class():
-    """Sparse features that are all ones, and a class of about 70 in 20,000 examples."""
+    """Sparse binary features, and a class that has about 70 of the 20,000 examples."""
     random = np.random.default_rng(0)
     X = scipy.sparse.csr_array(1.0 * (random.random((20_000, 60)) < np.geomspace(0.01, 0.7, 60)))
     is_likely = X @ random.normal(size=60) + random.logistic(size=20_000)
@@ -176,18 +177,19 @@ def rare_class():
 
 
 @pytest.mark.filterwarnings("error")
-def test_it_ends_near_the_minimum_with_balanced_weights_for_a_rare_class():
+def test_fit_ends_near_the_minimum_with_balanced_weights_for_a_rare_class():
     X, y = rare_class()
 
     def objective(model):
-        chances = model.set_params(class_weight="balanced").fit(X, y).predict_proba(X)
-        loss = -(np.log(chances[y, 1]).mean() + np.log(chances[~y, 0]).mean()) / 2
+        probabilities = model.set_params(class_weight="balanced").fit(X, y).predict_proba(X)
+        loss = -(np.log(probabilities[y, 1]).mean() + np.log(probabilities[~y, 0]).mean()) / 2
         return loss + (model.coef_ ** 2).sum() / 2 / len(y)
     minimum = objective(linear_model.LogisticRegression(solver="newton-cholesky"))
-    assert objective(hm.LogisticRegression(random_state=1)) < minimum + 0.05  # where fit() warns
+    # The margin is the distance from the minimum at which fit() starts to warn.
+    assert objective(hm.LogisticRegression(random_state=1)) < minimum + 0.05
 
 
-def test_it_says_when_sparse_ones_end_far_from_the_minimum():
+def test_fit_on_sparse_binary_features_warns_when_it_ends_far_from_the_minimum():
     model = hm.LogisticRegression(class_weight="balanced", epochs=10, learning_rate=2,
                                   random_state=1)
     with pytest.warns(UserWarning, match="far from the minimum"):

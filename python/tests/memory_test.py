@@ -1,4 +1,4 @@
-"""One node trains on data in memory in Python's own process."""
+"""Tests fits on one node, which train on data in memory inside the Python process."""
 
 import concurrent.futures
 import os
@@ -36,7 +36,7 @@ FITS = {
 }
 
 
-def learnt(name, refit=False, **settings):
+def fit_vectors(name, refit=False, **settings):
     cls, *data = FITS[name]
     model = cls(epochs=20, workers=1, refit=refit, settings=settings)
     names, values = model.fit(*data).run_.vectors()
@@ -45,55 +45,56 @@ def learnt(name, refit=False, **settings):
 
 @pytest.mark.parametrize("held", [0, 0.2])
 @pytest.mark.parametrize("name", FITS)
-def test_it_needs_no_program_and_learns_what_that_does(monkeypatch, name, held):
-    by_program = learnt(name, **{"data.hold_out": held, "data.cache": ""})
+def test_a_fit_in_memory_needs_no_executable_and_learns_the_same_vectors(monkeypatch, name, held):
+    from_executable = fit_vectors(name, **{"data.hold_out": held, "data.cache": ""})
     monkeypatch.setattr(hm._program, "PROGRAM", "/bin/false")
-    assert learnt(name, **{"data.hold_out": held}) == by_program
+    assert fit_vectors(name, **{"data.hold_out": held}) == from_executable
     with pytest.raises(hm.Error):
-        learnt(name, **{"data.cache": ""})
+        fit_vectors(name, **{"data.cache": ""})
 
 
 @pytest.mark.parametrize("name", FITS)
 def test_a_refit_learns_from_all_data_in_memory(name):
-    assert learnt(name, True, **{"data.hold_out": 0.2}) == learnt(name, **{"data.hold_out": 0})
+    assert fit_vectors(name, True, **{"data.hold_out": 0.2}) == fit_vectors(
+        name, **{"data.hold_out": 0})
 
 
 @pytest.mark.parametrize("kind", [np.float32, np.float64])
 @pytest.mark.parametrize("form", [np.asarray, scipy.sparse.csr_array, with_wide_indices])
 def test_examples_are_not_copied(form, kind):
-    def peak():
+    def peak_memory():
         return 1024 * int(re.search(r"VmHWM:\s*(\d+)", Path("/proc/self/status").read_text())[1])
-    many = form(np.random.default_rng(0).random((10_000, 1000), kind))
+    examples = form(np.random.default_rng(0).random((10_000, 1000), kind))
     Path("/proc/self/clear_refs").write_text("5")
-    before = peak()
-    hm.LogisticRegression(epochs=1).fit(many, np.arange(10_000) % 2)
-    assert peak() - before < 10e6  # a copy has 40 MB or more
+    before = peak_memory()
+    hm.LogisticRegression(epochs=1).fit(examples, np.arange(10_000) % 2)
+    assert peak_memory() - before < 10e6  # a copy has 40 MB or more
 
 
 def test_threads_fit_side_by_side_and_leave_no_file_open():
-    alone, files = list(map(learnt, FITS)), len(os.listdir("/proc/self/fd"))
+    alone, files = list(map(fit_vectors, FITS)), len(os.listdir("/proc/self/fd"))
     with concurrent.futures.ThreadPoolExecutor(4) as pool:
-        assert list(pool.map(learnt, FITS)) == alone
+        assert list(pool.map(fit_vectors, FITS)) == alone
     assert len(os.listdir("/proc/self/fd")) <= files
 
 
 def test_an_exception_of_a_signal_handler_ends_the_training():
-    def trains():
+    def is_training():
         return "hemiola" in [thread.name for thread in threading.enumerate()]
-    wait_until(lambda: not trains())
-    usual = signal.signal(signal.SIGUSR1, lambda *_: 1 / 0)
-    threading.Thread(target=lambda: wait_until(trains)
+    wait_until(lambda: not is_training())
+    previous_handler = signal.signal(signal.SIGUSR1, lambda *_: 1 / 0)
+    threading.Thread(target=lambda: wait_until(is_training)
                      and signal.raise_signal(signal.SIGUSR1)).start()
     with pytest.raises(ZeroDivisionError):
         hm.Recommender(epochs=1_000_000).fit(clicks())
-    signal.signal(signal.SIGUSR1, usual)
-    wait_until(lambda: not trains(), 20)
+    signal.signal(signal.SIGUSR1, previous_handler)
+    wait_until(lambda: not is_training(), 20)
 
 
 def test_ctrl_c_before_the_first_step_keeps_the_earlier_model(monkeypatch):
     model = hm.Recommender(epochs=2).fit(clicks())
     before = model.run_
-    monkeypatch.setattr(threading.Thread, "start", lambda _: None)  # as if it loaded for long
+    monkeypatch.setattr(threading.Thread, "start", lambda _: None)  # simulates slow loading
     polls = [KeyboardInterrupt, AssertionError("it still waits")]
     monkeypatch.setattr(hm._program.EventReader, "poll", unittest.mock.Mock(side_effect=polls))
     with pytest.raises(KeyboardInterrupt):

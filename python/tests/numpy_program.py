@@ -1,7 +1,7 @@
 """Linear regression in exact steps, for the tests of Run: `numpy_program.py [NODE:STEP:FAULT]...`.
 
-The first process of a node suffers its fault in the first micro-batch that it gets from that step
-on. Every process that reaches the end writes its results to result-NODE.json.
+The first process of NODE injects FAULT in the first micro-batch that it gets at or after STEP.
+Every process that reaches the end writes its results to result-NODE.json.
 """
 
 import ctypes
@@ -27,11 +27,14 @@ def wait_for_file(name):
 
 
 def hold_gil():
-    ctypes.PyDLL(None).sleep(4)  # unlike CDLL, this does not release it
+    ctypes.PyDLL(None).sleep(4)  # unlike CDLL, PyDLL does not release the GIL
 
 
 def stop_with_helper():
-    """Signals reach a node's whole process group, and its helpers must outlast them."""
+    """Sends SIGTERM to this process and to a forked helper, which must survive it.
+
+    Signals reach a node's whole process group, which includes its helper processes.
+    """
     context = multiprocessing.get_context("fork")
     ours, theirs = context.Pipe()
     helper = context.Process(target=lambda: theirs.send(theirs.recv()))
@@ -77,7 +80,7 @@ def train(faults=(), **options):
             for micro_batch in exact.micro_batches(MICRO_BATCHES):
                 if planned and epoch * STEPS + step >= int(planned[0][0]):
                     FAULTS[planned.pop(0)[1]]()
-                time.sleep(0.01)  # as work would; otherwise one node might take all micro-batches
+                time.sleep(0.01)  # simulates work, or one node might take all micro-batches
                 first = (step * MICRO_BATCHES + micro_batch) * EXAMPLES
                 batch = slice(first, first + EXAMPLES)
                 error = errors(x[batch], y[batch])
@@ -92,7 +95,8 @@ def train(faults=(), **options):
 
 
 if __name__ == "__main__":
-    threading.Thread(target=threading.Event().wait, daemon=True).start()  # as PyTorch has some
+    # An idle background thread stands in for those of a PyTorch program.
+    threading.Thread(target=threading.Event().wait, daemon=True).start()
     resume = os.environ.get("RESUME")
     result = train(sys.argv[1:], resume=resume)
     Path(f"result-{os.environ.get('RANK', 0)}.json").write_text(json.dumps(result))

@@ -39,7 +39,7 @@ def test_the_page_runs(page):
     real = ROOT.parent / "shared/data/ml-100k/u.data.zst"
     if real.exists():
         Path("u.data").write_bytes(pa.input_stream(real).read())
-    else:  # MovieLens may not be passed on: a file of its form
-        made = ratings().assign(who=lambda table: table.who.str[1:], time=881250949)
-        made.to_csv("u.data", sep="\t", header=False, index=False)
+    else:  # MovieLens may not be redistributed, so generate a file in the same format
+        synthetic = ratings().assign(who=lambda table: table.who.str[1:], time=881250949)
+        synthetic.to_csv("u.data", sep="\t", header=False, index=False)
     run_page(page)

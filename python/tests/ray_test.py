@@ -1,4 +1,4 @@
-"""A real cluster of Ray on this machine: a head without CPUs, four raylets and a spare one."""
+"""Tests on a real local Ray cluster: a head without CPUs, four raylets and a spare one."""
 
 import contextlib
 import importlib
@@ -23,38 +23,38 @@ from pages_test import run_page
 from ray.cluster_utils import Cluster
 from records import record_of
 
-import psutil  # Ray brings it
+import psutil  # Ray bundles it
 
 
 @pytest.fixture(scope="module", autouse=True)
 def cluster():
     checks = {"health_check_period_ms": 500, "health_check_initial_delay_ms": 0,
               "health_check_timeout_ms": 5000, "health_check_failure_threshold": 1,
-              "worker_niceness": 0}  # else all other programs of this machine go first
-    made = Cluster()
-    made.add_node(num_cpus=0, include_dashboard=False, _system_config=checks)
+              "worker_niceness": 0}  # otherwise all other processes have a higher priority
+    ray_cluster = Cluster()
+    ray_cluster.add_node(num_cpus=0, include_dashboard=False, _system_config=checks)
     for _ in range(5):
-        made.add_node(num_cpus=1, wait=False)
-    made.wait_for_nodes(120)
+        ray_cluster.add_node(num_cpus=1, wait=False)
+    ray_cluster.wait_for_nodes(120)
     with pytest.MonkeyPatch.context() as patch:
-        patch.setenv("RAY_ADDRESS", made.address)
-        yield made
+        patch.setenv("RAY_ADDRESS", ray_cluster.address)
+        yield ray_cluster
     ray.shutdown()
-    made.shutdown()
+    ray_cluster.shutdown()
 
 
 def test_the_page_runs():
     run_page(ROOT / "docs/python/ray.md")
 
 
-def test_data_and_model_travel_where_no_disk_is_shared(monkeypatch):
+def test_data_and_model_are_transferred_when_no_disk_is_shared(monkeypatch):
     ray.init(ignore_reinit_error=True)
     sent = []
     monkeypatch.setattr(_ray_files, "stamp", lambda path: sent.append(path) or "unseen")
-    far, here = (hm.Recommender(nodes=nodes, workers=1, refit=False).fit(ratings())
-                 for nodes in (4, 1))
-    assert len(sent) == 4 and far.run_.summary["nodes"] == 4
-    assert far.score(ratings(seed=1)) == pytest.approx(here.score(ratings(seed=1)), rel=0.01)
+    remote, local = (hm.Recommender(nodes=nodes, workers=1, refit=False).fit(ratings())
+                     for nodes in (4, 1))
+    assert len(sent) == 4 and remote.run_.summary["nodes"] == 4
+    assert remote.score(ratings(seed=1)) == pytest.approx(local.score(ratings(seed=1)), rel=0.01)
     wait_until(lambda: ray.available_resources().get("CPU") == 5)
 
 
@@ -72,7 +72,7 @@ def test_a_run_continues_from_its_checkpoint():
     assert hm.load("r").summary["resumed"]["epoch"] == 4
 
 
-def test_the_record_of_a_replaced_leader_is_not_taken():
+def test_the_record_of_a_replaced_leader_is_ignored():
     with hm.join(folder="node", quiet=True) as run:
         run.barrier()
     record, copy = record_of("node"), _ray_files.RecordCopy(".")
@@ -139,8 +139,8 @@ def raylets_of_stores():
             if (actor["ActorClassName"], actor["State"]) == ("HemiolaMembershipStore", "ALIVE")]
 
 
-class Counting:
-    """A job whose right result is known."""
+class CountingJob:
+    """A job that trains the model `count`, whose correct result is known."""
 
     def __init__(self, cluster):
         Path("count.toml").touch()
@@ -160,35 +160,39 @@ class Counting:
         return time.monotonic()
 
     def node(self, role):
-        """Its process and its raylet. Only the leader writes metrics."""
+        """Returns the process and the raylet of a node with this role.
+
+        The leader is recognised by its metrics file, which no other node writes.
+        """
         stores = raylets_of_stores()
         for raylet in self.cluster.worker_nodes:
-            own = psutil.Process(raylet.all_processes["raylet"][0].process.pid)
-            for process in own.children(recursive=True):
+            raylet_process = psutil.Process(raylet.all_processes["raylet"][0].process.pid)
+            for process in raylet_process.children(recursive=True):
                 with contextlib.suppress(psutil.Error):
                     leads = Path(process.cwd(), "run/metrics.jsonl").exists()
-                    fits = {"plain": not leads, "leader": leads,
-                            "store": raylet.node_id in stores}
-                    if process.name() == "hemiola" and fits[role]:
+                    has_role = {"plain": not leads, "leader": leads,
+                                "store": raylet.node_id in stores}
+                    if process.name() == "hemiola" and has_role[role]:
                         return process, raylet
         raise AssertionError("no such node")
 
     def checkpoint(self):
         return max(Path("runs/count/1/checkpoints").glob("ckpt-*"), default=None)
 
-    def survives(self, role, kill):
+    def check_survival(self, role, kill):
         process, raylet = self.node(role)
         before = {n: len(self.events("nodes_changed", nodes=n)) for n in (3, 4)}
         begun, folder = time.monotonic(), Path(process.cwd())
         kill(process.parent(), raylet)
         wait_until(lambda: not Path(f"/proc/{process.pid}/cwd").exists())
         ended = time.monotonic()
+        # These are the times at which the job continues on three nodes, and is back at four.
         on, back = (self.wait_for_more("nodes_changed", before[n], nodes=n) for n in (3, 4))
         print(f"the others went on after {on - ended:.2f} s; back after {back - begun:.1f} s")
         if os.environ.get("HEMIOLA_TIMED"):  # set by bench/time_limits.sh
             assert on - ended <= (5 if role == "store" else 1) and back - begun <= 30
         # The launcher gives up on a node whose processes keep failing within two seconds. Three
-        # more checkpoints, which are a second apart, show that this one is older.
+        # more checkpoints, which are a second apart, show that the new process has run for longer.
         self.wait_for_more("checkpoint_saved", len(self.events("checkpoint_saved")) + 2)
         last = self.checkpoint()
         wait_until(lambda: not folder.exists() and self.checkpoint() != last, 20)
@@ -196,16 +200,18 @@ class Counting:
 
 def test_actors_and_raylets_fail_or_are_preempted_and_nothing_is_lost(cluster):
     ray.init(ignore_reinit_error=True)
-    job = Counting(cluster)
+    job = CountingJob(cluster)
     try:
         job.wait_for_more("epoch_finished", 0)
-        job.survives("store", lambda _, raylet: in_thread(cluster.remove_node, raylet, False))
+        job.check_survival("store",
+                           lambda _, raylet: in_thread(cluster.remove_node, raylet, False))
         wait_until(lambda: len(raylets_of_stores()) == 2, 20)
         cluster.add_node(num_cpus=1)
-        job.survives("plain", lambda actor, _: actor.kill())
-        job.survives("leader", lambda actor, _: actor.kill())
-        job.survives("plain", lambda _, raylet: ray._raylet.GcsClient(cluster.address).drain_node(
-            raylet.node_id, 2, "preempted", int(time.time() + 600) * 1000))
+        job.check_survival("plain", lambda actor, _: actor.kill())
+        job.check_survival("leader", lambda actor, _: actor.kill())
+        job.check_survival("plain", lambda _, raylet: ray._raylet.GcsClient(
+            cluster.address).drain_node(raylet.node_id, 2, "preempted",
+                                        int(time.time() + 600) * 1000))
         os.kill(job.process.pid, signal.SIGINT)
         assert job.process.wait(60) == 130
     finally:

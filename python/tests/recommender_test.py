@@ -1,4 +1,4 @@
-"""Recommender, and with it what all estimators do."""
+"""Tests of Recommender, which also cover the behaviour that all estimators share."""
 
 import concurrent.futures
 import datetime
@@ -25,7 +25,7 @@ import scipy.sparse
 from conftest import clicks, command, ratings, wait_until
 from hemiola import Recommender
 
-RATINGS, LATER, CLICKS = ratings(), ratings(5000, seed=1), clicks()
+RATINGS, HELD_OUT, CLICKS = ratings(), ratings(5000, seed=1), clicks()
 
 
 @pytest.fixture(scope="module")
@@ -56,29 +56,30 @@ FORMS = {
 def test_each_form_of_data_gives_the_same_model(rated, form):
     other = Recommender(workers=1).fit(FORMS[form](RATINGS))
     assert other.recommend("u5") == rated.recommend("u5")
-    assert other.score(FORMS[form](LATER)) == other.score(LATER) == rated.score(LATER) > -0.9
+    assert other.score(FORMS[form](HELD_OUT)) == other.score(HELD_OUT) \
+        == rated.score(HELD_OUT) > -0.9
 
 
 def test_four_nodes_learn_as_well_as_one(rated):
     four = Recommender(nodes=4).fit(RATINGS)
     assert four.run_.summary["nodes"] == 4
-    assert four.score(LATER) == pytest.approx(rated.score(LATER), rel=0.01)
+    assert four.score(HELD_OUT) == pytest.approx(rated.score(HELD_OUT), rel=0.01)
 
 
-def test_clicks_are_learnt_alike_by_threads_and_nodes():
-    one, *others = (Recommender(factors=4, epochs=12, **team).fit(CLICKS).predict(CLICKS)
-                    for team in ({"workers": 1}, {"workers": 3}, {"nodes": 4}))
+def test_several_threads_or_nodes_learn_the_same_from_clicks_as_one_thread():
+    one, *others = (Recommender(factors=4, epochs=12, **parallelism).fit(CLICKS).predict(CLICKS)
+                    for parallelism in ({"workers": 1}, {"workers": 3}, {"nodes": 4}))
     assert (others[0] == one).all() and np.abs(others[1] - one).mean() < 0.01 * one.mean()
 
 
-def test_predictions_are_in_order(rated):
+def test_predictions_are_returned_in_the_order_of_the_input(rated):
     liked, disliked = rated.predict([("u1", 5), ("u1", 6)])
     assert liked > 3 > disliked
-    errors = rated.predict(LATER[["what", "who"]]) - LATER.stars
-    assert np.sqrt(np.mean(errors**2)) == pytest.approx(-rated.score(LATER), rel=1e-4)
+    errors = rated.predict(HELD_OUT[["what", "who"]]) - HELD_OUT.stars
+    assert np.sqrt(np.mean(errors**2)) == pytest.approx(-rated.score(HELD_OUT), rel=1e-4)
 
 
-def test_what_was_clicked_is_not_recommended():
+def test_items_that_a_user_has_clicked_are_not_recommended():
     matrix = scipy.sparse.csr_array((np.ones(len(CLICKS)), (CLICKS.who, CLICKS.what))) > 0
     model = Recommender(factors=4, epochs=20, workers=1).fit(matrix)
     for user, best in enumerate(model.recommend(np.arange(20))):
@@ -90,7 +91,7 @@ def test_what_was_clicked_is_not_recommended():
     ["a b", " c ", "d\te", "f\ng", "", '"h', "#i", "%j", "\\x41", "7", "07", "é", "NA", "\\str:"],
     ["a,b,c", "d,e,f", "a name of more than, say, twelve bytes"], [-1, 2**70, 0], [b"\0\xff", 1.5],
     [uuid.UUID(int=1), datetime.date(2020, 1, 2), ("a b", 1, ("1",)), pd.Timestamp(2020, 1, 2)]])
-def test_ids_come_back_as_they_were(items):
+def test_ids_of_any_type_are_unchanged_by_saving_and_loading(items):
     rows = [(item, item) for item in items] * 5
     tables = [rows] + ([pl.DataFrame(rows, orient="row")] if isinstance(items[0], str) else [])
     for table in tables:
@@ -102,25 +103,27 @@ def test_ids_come_back_as_they_were(items):
 
 
 @pytest.mark.parametrize("events, later, loss", [
-    (RATINGS, LATER, None), (CLICKS, clicks(seed=1), "squared"), (CLICKS, clicks(seed=1), "bpr")])
-def test_who_is_folded_in_is_served_nearly_as_well_as_after_training(events, later, loss):
+    (RATINGS, HELD_OUT, None), (CLICKS, clicks(seed=1), "squared"),
+    (CLICKS, clicks(seed=1), "bpr")])
+def test_folded_in_users_and_items_score_nearly_as_well_as_trained_ones(events, later, loss):
     def new(table):
         return table.who.isin(events.who[:30]) | (table.what < 20)
     model = Recommender(factors=4, epochs=20, workers=1, loss=loss).fit(events[~new(events)])
     before = model.predict(later[~new(later)])
     model = pickle.loads(pickle.dumps(model.fold_in(events[new(events)])))
     assert (model.predict(later[~new(later)]) == before).all()
-    whole = Recommender(factors=4, epochs=20, workers=1, loss=loss).fit(events)
+    fully_trained = Recommender(factors=4, epochs=20, workers=1, loss=loss).fit(events)
     for part in (later[later.who.isin(events.who[:30])], later[later.what < 20]):
-        ours, best = model.evaluate(part), whole.evaluate(part)
-        name = "auc" if "auc" in best else "rmse"
-        assert ours["unknown"] == 0 and ours[name] == pytest.approx(best[name], rel=0.05)
+        folded_in, trained = model.evaluate(part), fully_trained.evaluate(part)
+        name = "auc" if "auc" in trained else "rmse"
+        assert folded_in["unknown"] == 0 and \
+            folded_in[name] == pytest.approx(trained[name], rel=0.05)
     seen = set(events.what[events.who == events.who[0]])
     assert set(dict(model.recommend(events.who[0], 999))) == set(events.what) - seen
 
 
 @pytest.mark.parametrize("loss", ["squared", "bpr"])
-def test_a_user_is_learnt_from_all_clicks_however_they_were_folded_in(loss):
+def test_folding_in_clicks_in_two_calls_gives_similar_predictions_to_one_call(loss):
     own, other = (list(CLICKS.what[CLICKS.who == who].unique()) for who in CLICKS.who.unique()[:2])
     events = [(9999, item) for item in other[:1] + own]
     model = Recommender(epochs=10, workers=1, loss=loss).fit(CLICKS)
@@ -130,7 +133,7 @@ def test_a_user_is_learnt_from_all_clicks_however_they_were_folded_in(loss):
     assert np.corrcoef(model.predict(pairs), at_once.predict(pairs))[0, 1] > 0.9
 
 
-def test_threads_that_fold_in_lose_nobody():
+def test_concurrent_calls_of_fold_in_lose_no_user():
     model = Recommender(epochs=2).fit(CLICKS)
     with concurrent.futures.ThreadPoolExecutor(4) as pool:
         list(pool.map(lambda user: model.fold_in([(user, 1)]), range(9000, 9020)))
@@ -149,21 +152,21 @@ def test_names_of_columns_mean_the_same_in_a_frame_and_in_a_file(table, kind):
         assert model.run_.settings["model.kind"] == kind and set(model.users_) == set(RATINGS.who)
 
 
-def test_many_columns_without_telling_names_are_refused_also_in_a_file():
+def test_many_columns_with_unrecognised_names_are_rejected_in_a_frame_and_in_a_file():
     frame = RATINGS.assign(shop="x", day="2020-01-01").reset_index()
     for events in frame, in_file("r.csv", frame.to_csv):
         with pytest.raises(hm.Error, match=r"columns=\["):
             Recommender().fit(events)
 
 
-def test_a_model_can_be_saved_when_python_ends():
+def test_a_model_can_be_saved_in_an_atexit_handler():
     script = ("import atexit; atexit.register(lambda: model.save('late')); import hemiola;"
               "model = hemiola.Recommender(epochs=1).fit([(n % 9, n % 7) for n in range(30)])")
     subprocess.run([sys.executable, "-c", script], check=True)
     assert Recommender.load("late").users_
 
 
-def test_workers_that_cannot_start_get_a_sentence():
+def test_a_worker_that_cannot_start_is_reported_with_a_clear_message():
     script = ("import hemiola, resource; size = int(open('/proc/self/statm').read().split()[0]);"
               "resource.setrlimit(resource.RLIMIT_AS, (4096 * size + (2 << 30),) * 2);"
               "hemiola.LogisticRegression(epochs=1, workers=1000).fit([[0], [1]], [0, 1])")
@@ -174,7 +177,7 @@ def test_workers_that_cannot_start_get_a_sentence():
 
 @pytest.mark.parametrize("loss, other, lacks", [("bpr", "squared", "model.unclicked"),
                                                 ("squared", "bpr", "model.negatives")])
-def test_runs_from_before_the_choice_of_a_loss_fold_in_and_resume(loss, other, lacks):
+def test_old_runs_without_a_loss_setting_can_fold_in_and_resume(loss, other, lacks):
     def answers():
         model = Recommender.load("c").fold_in([(999, 1), (999, 5)])
         return model.recommend(999), model.score(clicks(seed=1))
@@ -193,7 +196,7 @@ def test_runs_from_before_the_choice_of_a_loss_fold_in_and_resume(loss, other, l
     assert "epoch 1/" not in command(*train, "train.epochs=6", f"model.loss={loss}", "--resume")
 
 
-def test_job_files_from_before_the_choice_of_a_loss_are_told_of_it():
+def test_old_job_files_without_a_loss_setting_get_a_hint_to_add_it():
     job = '[train]\nepochs = 1\n[data]\nexamples = 9000\n[model]\nkind = "ranking"\n'
     Path("tuned.toml").write_text(job + "l2 = 0.04")
     assert "add model.loss=bpr" in command("train", "tuned.toml")
@@ -204,14 +207,14 @@ def test_job_files_from_before_the_choice_of_a_loss_are_told_of_it():
 
 
 @pytest.mark.parametrize("columns", [["who", "what", "stars"], [3, 2, 0]])
-def test_a_model_of_chosen_columns_of_a_file_takes_frames(rated, columns):
+def test_a_model_fitted_on_selected_columns_of_a_file_accepts_data_frames(rated, columns):
     RATINGS.assign(day=7)[["stars", "day", "what", "who"]].to_csv("r.csv", index=False)
     model = Recommender(workers=1).fit("r.csv", columns=columns)
-    assert model.score(LATER) == rated.score(LATER)
+    assert model.score(HELD_OUT) == rated.score(HELD_OUT)
     assert model.fold_in([("new", 1, 5), ("new", 5, 5)]).recommend("new")
 
 
-def test_a_saved_model_is_one_of_the_command_line_and_replaces_only_its_like(rated):
+def test_a_saved_model_works_on_the_command_line_and_only_overwrites_another_model(rated):
     rated.save("shop")
     rated.save("shop")
     model = Recommender.load("shop")
@@ -252,21 +255,24 @@ def test_a_saved_model_is_one_of_the_command_line_and_replaces_only_its_like(rat
     (lambda r: Recommender(learning_rate=2).fit(CLICKS), "at most 1.9"),
     (lambda r: Recommender().recommend(1), "call fit"),
 ])
-def test_a_mistake_gets_a_sentence_and_the_model_stays(rated, wrong, said):
+def test_an_invalid_call_raises_a_clear_error_and_leaves_the_model_usable(rated, wrong, said):
     with pytest.raises(hm.Error, match=said):
         wrong(rated)
     assert rated.recommend("u1")
 
 
-def test_it_trains_alone_inside_another_launcher(monkeypatch):
+def test_fit_uses_one_node_even_if_another_launcher_has_set_rank_and_world_size(monkeypatch):
     monkeypatch.setenv("RANK", "1")
     monkeypatch.setenv("WORLD_SIZE", "2")
     for events in CLICKS, in_file("c.csv", CLICKS.to_csv):
         assert Recommender(epochs=1).fit(events).run_.summary["nodes"] == 1
 
 
-def endless(nodes):
-    """0 nodes: one, on data in memory."""
+def start_endless_training(nodes):
+    """Starts a script that fits for very many epochs, and returns once it shows a progress bar.
+
+    With `nodes` = 0 it trains on one node from data in memory, and otherwise from a file.
+    """
     data = "'r.csv'" if nodes else "[(f'u{n % 99}', n % 997) for n in range(9999)]"
     RATINGS.to_csv("r.csv", index=False)
     script = (f"import hemiola, signal; signal.signal(2, signal.default_int_handler)\n"
@@ -278,8 +284,8 @@ def endless(nodes):
 
 
 @pytest.mark.parametrize("nodes", [0, 1, 2])
-def test_a_bar_is_shown_and_ctrl_c_keeps_what_was_learnt(nodes):
-    python = endless(nodes)
+def test_a_progress_bar_is_shown_and_ctrl_c_keeps_the_partly_trained_model(nodes):
+    python = start_endless_training(nodes)
     python.send_signal(signal.SIGINT)
     out, err = python.communicate(timeout=60)
     assert out == b"10 True\n" and b"interrupted" in err, err
@@ -298,19 +304,20 @@ def test_a_failed_fit_has_the_code_of_its_cause(in_file):
 
 
 @pytest.mark.parametrize("nodes, how", [(1, signal.SIGKILL), (2, signal.SIGTERM)])
-def test_training_and_its_files_go_with_python(monkeypatch, nodes, how):
+def test_killing_python_stops_training_and_removes_its_temporary_files(monkeypatch, nodes, how):
     with tempfile.TemporaryDirectory() as folder:
         monkeypatch.setenv("TMPDIR", folder)
-        python = endless(nodes)
+        python = start_endless_training(nodes)
         with next(Path(folder).glob("hemiola_*/model_*/lock")).open("a") as lock:
             python.send_signal(how)
             python.wait()
+            # Waits until no process holds the lock. 1 is the script's stdout, and 2 is LOCK_EX.
             script = "import fcntl; fcntl.lockf(1, 2); fcntl.flock(1, 2)"
             subprocess.run([sys.executable, "-c", script], stdout=lock, timeout=30, check=True)
         wait_until(lambda: not os.listdir(folder), 10)
 
 
-def test_runs_of_the_command_line_are_objects():
+def test_runs_from_the_command_line_can_be_loaded_and_inspected_in_python():
     RATINGS.to_csv("shop.csv", index=False)
     command("train", "shop.csv", "train.epochs=2")
     command("train", "shop.csv", "--workers=1")

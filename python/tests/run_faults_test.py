@@ -15,7 +15,7 @@ PROGRAM = numpy_program.__file__
 
 @pytest.fixture
 def solo():
-    """The result of an undisturbed process."""
+    """The result of a single process without faults."""
     result = numpy_program.train(name="solo", quiet=True)
     _exit.end_open_run()
     return result
@@ -25,7 +25,7 @@ def results():
     return {int(path.stem[-1]): json.loads(path.read_text()) for path in Path().glob("result-*")}
 
 
-def survived():
+def fault_counts():
     return json.loads(Path("runs/numpy_program/1/summary.json").read_text())["survived"]
 
 
@@ -33,10 +33,10 @@ def test_a_kill_sigterm_and_a_held_gil_do_not_change_the_result(solo):
     job = Job(PROGRAM, "0:3:kill", "1:6:term", "2:9:gil", nodes=3)
     assert job.wait() == 0 and "Traceback" not in job.output
     assert results()[2] == results().get(0, solo) == solo and 1 not in results()
-    assert (survived()["nodes_lost"], survived()["nodes_left"]) == (1, 1)
+    assert (fault_counts()["nodes_lost"], fault_counts()["nodes_left"]) == (1, 1)
 
 
-def test_exceptions_end_only_their_nodes_and_the_others_hear_why(solo):
+def test_exceptions_end_only_their_own_nodes_and_the_causes_are_reported(solo):
     job = Job(PROGRAM, "0:2:raise", "1:4:memory", "2:6:exit", nodes=4)
     assert job.wait() == 0 and results() == {3: solo}
     assert job.output.count("Traceback") == 2
@@ -51,7 +51,7 @@ def test_an_exception_in_all_nodes_fails_the_job():
 
 
 @pytest.mark.parametrize("nodes", [None, 2])
-def test_ctrl_c_stops_the_job_and_its_checkpoint_resumes_alone(solo, nodes):
+def test_ctrl_c_stops_the_job_and_a_single_process_resumes_from_its_checkpoint(solo, nodes):
     job = Job(PROGRAM, "0:10:wait", nodes=nodes)
     job.wait_until(Path("waiting").exists)
     job.signal(signal.SIGINT)
@@ -69,7 +69,7 @@ def test_a_second_ctrl_c_ends_a_process_that_is_busy():
     assert job.wait() == 130 and "Traceback" not in job.output
 
 
-def test_ctrl_c_ends_the_wait_for_a_node_that_never_comes():
+def test_ctrl_c_ends_the_wait_for_a_node_that_never_joins():
     job = Job(write_script("""
         import os, signal, hemiola
         if os.environ["RANK"] == "1":

@@ -1,4 +1,4 @@
-"""hemiola.join() and Run: alone in this process, and how a script's end becomes the run's."""
+"""hemiola.join() and Run in a single process, and how a script's exit affects its run."""
 
 import collections
 import json
@@ -13,7 +13,7 @@ from hemiola import _state
 from jobs import Job, write_script
 
 
-def test_epochs_blocks_and_logs_reach_the_runs_folder():
+def test_a_run_iterates_over_epochs_and_blocks_and_writes_its_log_to_its_folder():
     with hemiola.join(name="first", quiet=True) as run:
         for epoch in run.epochs(5):
             blocks = sorted((block.start, block.stop) for block in run.blocks(25, 10))
@@ -32,17 +32,17 @@ def test_epochs_blocks_and_logs_reach_the_runs_folder():
 
 
 def test_a_checkpoint_after_an_exception_does_not_record_the_loop_as_finished():
-    with pytest.raises(hemiola.Error) as refusal, hemiola.join(name="crash", quiet=True) as run:
+    with pytest.raises(hemiola.Error) as raised, hemiola.join(name="crash", quiet=True) as run:
         try:
             for _ in run.epochs(3):
                 raise ZeroDivisionError
         finally:
             run.checkpoint()
-    assert isinstance(refusal.value.__context__, ZeroDivisionError)
+    assert isinstance(raised.value.__context__, ZeroDivisionError)
     assert not list(Path("runs/crash").glob("*/checkpoints/*/manifest.json"))
 
 
-def test_means_and_sums():
+def test_mean_and_sum_accept_numbers_arrays_and_dicts():
     data = np.arange(25.0)
     with hemiola.join(quiet=True) as run:
         assert run.mean(batch.mean() for batch in run.shard(data, 10)) == 12
@@ -92,12 +92,12 @@ def test_state_keeps_its_types_and_is_never_pickled():
 
 
 @pytest.mark.parametrize("where", ["once", "state", "save"])
-def test_an_exception_in_a_callback_is_raised_as_itself_and_fails_the_run(where):
-    planted, armed = KeyError("planted"), []
+def test_an_exception_in_a_callback_propagates_unchanged_and_fails_the_run(where):
+    injected, armed = KeyError("planted"), []
 
     def callback(name, value=None):
         if armed and name == where:
-            raise planted
+            raise injected
         return value
 
     class Counter:
@@ -115,7 +115,7 @@ def test_an_exception_in_a_callback_is_raised_as_itself_and_fails_the_run(where)
         for _ in run.epochs(2):
             run.once(lambda: callback("once"))
             run.checkpoint()
-    assert raised.value is planted
+    assert raised.value is injected
     with pytest.raises(hemiola.Error):
         run.finish()
     assert not Path("failed/summary.json").exists()
@@ -130,7 +130,7 @@ def test_an_exception_in_a_callback_is_raised_as_itself_and_fails_the_run(where)
     ("1 / 0", 1, False),
     ("next(run.blocks(10, 1))", 1, False),  # finishing fails, because the loop is not complete
 ])
-def test_the_end_of_the_script_decides_whether_the_run_finishes(ending, code, finishes):
+def test_the_way_a_script_exits_decides_whether_the_run_finishes(ending, code, finishes):
     job = Job(write_script(f"""
         import contextlib, sys, hemiola
         run = hemiola.join()

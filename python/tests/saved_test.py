@@ -1,4 +1,4 @@
-"""A saved estimator is data: whoever wrote the folder controls nothing but what is learnt."""
+"""Loading an untrusted estimator is safe: its folder controls only the model and how it learns."""
 
 import json
 import os
@@ -21,12 +21,12 @@ def saved():
 
 
 def edit_parameters(folder, **params):
-    about = json.loads((folder / "estimator.json").read_text())
-    about["params"] |= params
-    (folder / "estimator.json").write_text(json.dumps(about))
+    description = json.loads((folder / "estimator.json").read_text())
+    description["params"] |= params
+    (folder / "estimator.json").write_text(json.dumps(description))
 
 
-def test_only_learning_parameters_are_saved_and_come_back():
+def test_only_learning_parameters_are_saved_and_restored():
     settings = {"model.unclicked": 0.2, "sync.scheme": "bsp", "checkpoint.every": "none"}
     Recommender(epochs=1, regularization=1, nodes=2, settings=settings).fit(CLICKS).save("saved")
     wanted = Recommender(epochs=1, regularization=1, settings={"model.unclicked": 0.2})
@@ -50,7 +50,7 @@ def test_a_stored_setting_that_is_not_about_learning_is_ignored(saved, key, valu
 @pytest.mark.parametrize("name, value", [
     ("epochs", "1 --ssh"), ("loss", [["a", "b"]]), ("settings", "text"), ("_run", "/"),
     ("settings", {"--ssh": "x"}), ("refit", None)])
-def test_a_stored_parameter_of_another_name_or_type_is_ignored(saved, name, value):
+def test_a_stored_parameter_with_an_unknown_name_or_a_wrong_type_is_ignored(saved, name, value):
     edit_parameters(saved, **{name: value})
     with pytest.warns(UserWarning, match=name):
         model = Recommender.load(saved)
@@ -59,20 +59,20 @@ def test_a_stored_parameter_of_another_name_or_type_is_ignored(saved, name, valu
 
 
 @pytest.mark.parametrize("text", ["[]", "{", '{"params": 1}'])
-def test_a_damaged_description_is_refused(saved, text):
+def test_a_damaged_estimator_json_is_rejected(saved, text):
     (saved / "estimator.json").write_text(text)
     with pytest.raises(hm.Error, match="estimator.json is damaged"):
         Recommender.load(saved)
 
 
-def test_neither_a_setting_nor_a_path_becomes_an_option():
+def test_neither_a_setting_nor_a_path_is_interpreted_as_a_command_line_option():
     with pytest.raises(hm.Error, match="no name of a setting"):
         Recommender(nodes=2, settings={"--ssh": "touch ran"}).fit(CLICKS)
     CLICKS.to_csv("--help", index=False)
     assert Recommender(epochs=1).fit("--help").recommend(1)
 
 
-def test_files_that_the_manifest_does_not_name_are_not_passed_on(saved):
+def test_files_that_the_manifest_does_not_name_are_not_copied_by_pickle_and_save(saved):
     before = sorted(os.listdir(saved / "model"))
     Path("diary").write_text("private")
     (saved / "model/notes.txt").symlink_to(Path("diary").absolute())
@@ -94,7 +94,7 @@ def test_a_link_or_a_pipe_in_place_of_a_file_is_refused(saved, name, kind):
         os.mkfifo(saved / name)
     with pytest.raises(hm.Error):
         Recommender.load(saved)
-    if name not in ("estimator.json", "facts.tsv"):  # which a run does not read
+    if name not in ("estimator.json", "facts.tsv"):  # hm.load() does not read these two
         with pytest.raises(hm.Error):
             hm.load(saved).result, hm.load(saved).vectors()
 

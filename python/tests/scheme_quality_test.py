@@ -16,19 +16,20 @@ from jobs import Job
 # The rounds of diloco are shorter than by default, because the run has only a tenth of the steps.
 SCHEMES = {"diloco(5)": "diloco_5", "gossip": "gossip", "groups": "groups",
            "backup_workers": "backup_workers"}
-# In % of the loss of exact steps. diloco has about 6, the other schemes 1 to 2, and the control 12.
-MOST_EXCESS_LOSS = 9
+# In percent of the loss of exact steps. The excess is about 6 under diloco, 1 to 2 under the other
+# schemes, and 12 in the control run, which never averages.
+MAX_EXCESS_LOSS = 9
 
 
 def test_four_nodes_come_close_to_the_loss_of_exact_steps_only_if_they_average():
-    chance = random.Random(1)
-    words = ["".join(chance.choices(string.ascii_lowercase, k=6)) for _ in range(200)]
-    Path("text").write_text(" ".join(chance.choices(words, k=100_000)))
+    rng = random.Random(1)
+    words = ["".join(rng.choices(string.ascii_lowercase, k=6)) for _ in range(200)]
+    Path("text").write_text(" ".join(rng.choices(words, k=100_000)))
 
     job = Job(ROOT / "bench/pytorch/scheme_quality.py", *SCHEMES, "never", "--text", "text",
               "--steps", 150, "--speeds", "1:1:1:1", "--seeds", 1, "--output", "results")
     assert job.wait() == 0
     excess = dict(re.findall(r"RESULT quality_(\w+)_1_1_1_1_excess_loss (\S+)", job.output))
     for name in SCHEMES.values():
-        assert float(excess[name]) <= MOST_EXCESS_LOSS, name
-    assert float(excess["never"]) > MOST_EXCESS_LOSS
+        assert float(excess[name]) <= MAX_EXCESS_LOSS, name
+    assert float(excess["never"]) > MAX_EXCESS_LOSS

@@ -11,7 +11,8 @@ import pytest
 from conftest import ROOT
 from jobs import Job, write_script
 
-# Counts every id once in each epoch, and kills the first process of node 0 in the middle of one.
+# A program that counts every id once in each epoch. With the argument "kill", the first process of
+# node 0 kills itself in the middle of an epoch.
 COUNTING = """
     import os, signal, sys, hemiola, numpy as np
     ids = np.arange(-600, 600) * (2**53 + 1)
@@ -43,7 +44,7 @@ def test_every_push_counts_after_a_kill_and_a_resume_on_fewer_nodes():
     assert Job(script, 7, nodes=2, options=["--resume"]).wait() == 0
     record = hemiola.load("train")
     assert len(record.table("counts")) == len(ids) and (record.table("counts").pull(ids) == 7).all()
-    # With its sums restored, AdaGrad takes less than half of its first step, which is 0.1.
+    # AdaGrad's first step is 0.1. A step below half of that shows that its state was restored.
     change = before - record.table("users").pull(ids)
     assert 0 < change.min() and change.max() < 0.05
 
@@ -80,7 +81,7 @@ def test_every_consistency_model_and_placement_adds_all_pushes():
 
 
 @pytest.mark.parametrize(("scheme", "total"), [("rotate", 8), ("allreduce", 4)])
-def test_dense_tables_rotate_and_average(scheme, total):
+def test_dense_pushes_are_summed_under_rotate_and_averaged_under_allreduce(scheme, total):
     script = write_script(f"""
         import hemiola, numpy as np
         run = hemiola.join(scheme="{scheme}")
@@ -121,7 +122,7 @@ def test_each_node_starts_from_its_part_of_pretrained_vectors():
     assert (hemiola.load("train").table().pull(ids) == vectors).all()
 
 
-def test_ctrl_c_ends_a_wait_for_rows_during_which_other_threads_run():
+def test_a_blocked_pull_lets_other_threads_run_and_is_ended_by_ctrl_c():
     job = Job(write_script("""
         import os, signal, threading, hemiola
         if os.environ["RANK"] == "1":  # it never joins
@@ -144,7 +145,7 @@ def test_ctrl_c_ends_a_wait_for_rows_during_which_other_threads_run():
 def test_the_example_learns(nodes):
     assert Job(ROOT / "examples/numpy/ratings.py", 4, nodes=nodes).wait() == 0
     last = json.loads(Path("runs/ratings/1/metrics.jsonl").read_text().splitlines()[-1])
-    assert last["metrics"]["rmse"] < 0.3  # the ratings deviate by 1, and their noise by 0.1
+    assert last["metrics"]["rmse"] < 0.3  # the standard deviation is 1 for ratings, 0.1 for noise
 
 
 def test_a_replica_next_to_a_table_moves_by_the_mean_of_the_changes():
@@ -170,7 +171,7 @@ def test_a_replica_next_to_a_table_moves_by_the_mean_of_the_changes():
     assert (hemiola.load("train").table("net").pull([0, 1]).ravel()[:300] == 9).all()
 
 
-def test_declarations_that_are_refused_at_the_first_call_end_the_job():
+def test_a_declaration_that_is_rejected_at_the_first_call_fails_the_job():
     script = write_script("""
         import hemiola
         run = hemiola.join(scheme="diloco")

@@ -1,4 +1,4 @@
-"""Tables from Python, alone in this process: values, conversions, mistakes, and saved tables."""
+"""Tables from Python in a single process: values, conversions, errors, and saved tables."""
 
 import array
 import concurrent.futures
@@ -16,7 +16,7 @@ EXTREME_IDS = np.array([0, 1, -1, 2**63 - 1, -2**63])
 
 
 class OnlyDLPack:
-    """An array of another library."""
+    """Stands in for an array of another library, which can be read only through DLPack."""
 
     def __init__(self, values):
         self.__dlpack__, self.__dlpack_device__ = values.__dlpack__, values.__dlpack_device__
@@ -29,6 +29,7 @@ def run():
 
 
 def refusal(call, *arguments, **options):
+    """Asserts that the call raises hemiola.Error, and returns the error."""
     with pytest.raises(hemiola.Error) as raised:
         call(*arguments, **options)
     return raised.value
@@ -47,12 +48,12 @@ def test_pushes_add_up_and_a_pull_creates_no_rows(run):
     assert rows.dtype == np.float32 and (rows == expected).all()
     assert table.pull([7, 1, 7]).tolist() == [[10, 10], [13, 14], [10, 10]]
     assert run.count_rows(table) == 5 and sorted(run.owned_keys(table)) == sorted(EXTREME_IDS)
-    assert (rows == expected).all()  # later calls leave it alone
+    assert (rows == expected).all()  # later calls do not overwrite the returned array
     rows[:] = 0
     assert (table.pull(EXTREME_IDS) == expected).all()
 
 
-def test_several_tables_take_one_call_and_a_wrong_part_changes_none(run):
+def test_one_call_accesses_several_tables_and_changes_none_if_a_part_is_invalid(run):
     a, b = run.table("a", dim=2), run.table("b", init=hemiola.constant(5), optimizer=hemiola.SGD(1))
     run.prefetch({a: EXTREME_IDS, b: ["x"]}, steps=2)
     run.push({a: (EXTREME_IDS, numbered(5, 2)), b: (["x", "x"], [[1], [2]])})
@@ -87,7 +88,7 @@ def test_a_row_expires_when_it_is_no_longer_pushed_to(run):
     assert table.pull(ids).ravel().tolist() == [45, 5, 5, 15, 15] and run.count_rows(table) == 3
 
 
-def test_ids_and_updates_come_in_any_container_layout_and_shape(run):
+def test_ids_and_updates_are_accepted_in_any_container_layout_and_shape(run):
     table = run.table("t", rows=6, dim=2, init=numbered(6, 2))
     ids, unaligned = np.array([4, 2, 0]), np.zeros(25, np.uint8)[1:].view(np.int64)
     unaligned[:] = ids
@@ -226,7 +227,7 @@ def test_a_table_refuses_calls_after_its_run_and_in_another_run():
     assert not rows.any() and set(ids) <= {0, 1}
 
 
-def test_threads_may_take_turns_but_not_call_at_once(run):
+def test_threads_may_call_a_table_in_turn_but_not_concurrently(run):
     table, pushes = run.table("t"), []
     with concurrent.futures.ThreadPoolExecutor(1) as other:
         run.once(lambda: refusal(other.submit(table.pull, [1]).result))
@@ -246,7 +247,7 @@ def test_threads_may_take_turns_but_not_call_at_once(run):
 
 
 @pytest.mark.parametrize("leaves_by", ["break", "exception", "caught exception"])
-def test_leaving_a_loop_over_blocks_fails_the_run_and_saves_nothing(leaves_by):
+def test_leaving_a_loop_over_blocks_early_fails_the_run_and_saves_nothing(leaves_by):
     with pytest.raises(KeyError if leaves_by == "exception" else hemiola.Error), \
             hemiola.join(quiet=True, folder="run") as run:
         table = run.table("t")
@@ -285,7 +286,7 @@ def test_a_resumed_run_has_the_rows_and_the_optimizer_of_an_uninterrupted_one():
     assert (train(4, folder="twice", resume=True) == train(4)).all() and (half != train(4)).all()
 
 
-def test_a_saved_table_serves_what_the_run_had_at_its_last_save(run):
+def test_a_saved_table_returns_the_rows_as_of_the_last_save(run):
     sparse = run.table("sparse", 3, init=hemiola.normal(1), optimizer=hemiola.Adam(0.1))
     dense, _ = run.table("dense", 2, rows=2000, init=numbered(2000, 2)), run.table("empty")
     ids = np.concatenate([EXTREME_IDS, hemiola.hash_ids([f"name {n}" for n in range(3000)])])
@@ -337,7 +338,7 @@ def test_a_job_starts_from_pretrained_vectors(monkeypatch):
     assert other.value.code == "incompatible"
 
 
-def test_wrong_pretrained_vectors_leave_no_model():
+def test_invalid_pretrained_vectors_are_rejected_and_no_model_is_written():
     good = numbered(2, 2)
     for wrong in (([1, 1], good), ([1], good), ([1.5, 2], good), ([1, 2], good * np.nan), good[0],
                   good[:0], None):
@@ -348,7 +349,7 @@ def test_wrong_pretrained_vectors_leave_no_model():
     refusal(hemiola.write_model, "model", {"t": good})
 
 
-def test_vectors_go_to_parquet_and_back(monkeypatch):
+def test_vectors_are_imported_from_and_exported_to_parquet(monkeypatch):
     arrow, parquet = pytest.importorskip("pyarrow"), pytest.importorskip("pyarrow.parquet")
     monkeypatch.setattr("hemiola._parameter_server.saved.BATCH_BYTES", 32)
     names, vectors = list("abcde"), numbered(5, 2)

@@ -1,4 +1,7 @@
-"""PyTorch on real processes that fail. Importing it takes seconds, so each run covers much."""
+"""PyTorch jobs on real processes that fail.
+
+Importing PyTorch takes seconds, so each job covers several cases.
+"""
 
 import json
 import os
@@ -17,10 +20,10 @@ PROGRAM = [sys.executable, str(Path(__file__).with_name("torch_program.py"))]
 
 def launch(nodes, plan, *options, program=PROGRAM):
     """Returns the exit code and the output of the program under `hemiola run`."""
-    words = [*COMMAND, "run", "-n", str(nodes), "--out", "run", "--events", "events.jsonl",
-             *options, *program, plan]
+    arguments = [*COMMAND, "run", "-n", str(nodes), "--out", "run", "--events", "events.jsonl",
+                 *options, *program, plan]
     with open("output", "w") as output:
-        supervisor = subprocess.Popen(words, stdout=output, stderr=output)
+        supervisor = subprocess.Popen(arguments, stdout=output, stderr=output)
     try:
         Path("supervisor").write_text(str(supervisor.pid))
         return supervisor.wait(timeout=600), Path("output").read_text()
@@ -36,7 +39,7 @@ def events(kind):
 def outcome(folder=Path()):
     """The result on which all processes agree, the saved model, and the number of processes."""
     results = [path.read_text() for path in folder.glob("result.*.json")]
-    assert len(set(results)) == 1, "they differ, or the drift of node 1 has not been repaired"
+    assert len(set(results)) == 1, "the results differ, or node 1's drift was not repaired"
     return json.loads(results[0])[0], (folder / "model.safetensors").read_bytes(), len(results)
 
 
@@ -49,15 +52,16 @@ def processes_in_this_folder():
 
 @pytest.fixture(scope="module")
 def alone(tmp_path_factory):
+    """The result and the saved model of a single process without faults."""
     folder = tmp_path_factory.mktemp("alone")
     subprocess.run([*PROGRAM, "alone"], cwd=folder, check=True, timeout=600)
     result, model, _ = outcome(folder)
     assert result["accuracy"] > 0.6
-    assert result["scale"] == 2**16 * 2**5 / 2  # it has grown five times and overflowed once
+    assert result["scale"] == 2**16 * 2**5 / 2  # doubled five times, halved after one overflow
     return result, model
 
 
-def test_five_workers_with_kills_a_freeze_and_joins_give_the_weights_of_one(alone):
+def test_five_workers_with_kills_a_freeze_and_joins_match_a_single_process(alone):
     code, output = launch(5, "chaos")
     assert code == 0, output
     assert all(map(os.path.islink, ["killed", "leader_killed", "frozen"]))
@@ -65,10 +69,10 @@ def test_five_workers_with_kills_a_freeze_and_joins_give_the_weights_of_one(alon
     assert outcome() == (*alone, 5)
 
 
-def test_two_workers_that_restart_from_a_checkpoint_give_the_weights_of_one(alone):
+def test_two_workers_that_restart_from_a_checkpoint_match_a_single_process(alone):
     code, output = launch(2, "restart")
     assert code == -9, output
-    wait_until(lambda: not processes_in_this_folder())  # the loaders' processes too
+    wait_until(lambda: not processes_in_this_folder())  # including the data loaders' processes
     Path("resumed").touch()
     code, output = launch(2, "restart", "--resume=auto")
     assert code == 0, output
@@ -76,7 +80,7 @@ def test_two_workers_that_restart_from_a_checkpoint_give_the_weights_of_one(alon
     assert outcome() == (*alone, 2)
 
 
-def test_three_hosts_that_lose_node_0_give_the_weights_of_one(alone):
+def test_three_hosts_that_lose_node_0_match_a_single_process(alone):
     name = f"hemiola-torch-{os.getpid()}"
     with three_machines(name):
         code, output = launch(3, "node_0", *host_options(name, Path.cwd()))
@@ -85,7 +89,7 @@ def test_three_hosts_that_lose_node_0_give_the_weights_of_one(alone):
     assert outcome()[:2] == alone
 
 
-def test_a_node_that_runs_out_of_memory_says_so_and_the_other_finishes(alone):
+def test_a_node_that_runs_out_of_memory_reports_it_and_the_other_finishes(alone):
     code, output = launch(2, "out_of_memory")
     assert code == 0 and "allocate" in output, output
     assert outcome() == (*alone, 1)
@@ -93,7 +97,7 @@ def test_a_node_that_runs_out_of_memory_says_so_and_the_other_finishes(alone):
 
 @pytest.mark.parametrize("plan, cause", [("another_model", "another model"),
                                          ("exception", "a mistake in the program")])
-def test_a_mistake_ends_the_job_and_names_its_cause(plan, cause):
+def test_an_error_in_the_program_fails_the_job_and_its_cause_is_reported(plan, cause):
     code, output = launch(2, plan)
     assert code == 1 and cause in output, output
     assert not Path("model.safetensors").exists()

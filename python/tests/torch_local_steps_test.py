@@ -49,11 +49,11 @@ def train(scheme):
     return torch.cat([parameter.detach().ravel() for parameter in model.parameters()])
 
 
-def test_alone_a_local_step_has_the_gradient_of_the_whole_batch():
+def test_on_one_node_a_local_step_has_the_gradient_of_the_whole_batch():
     torch.testing.assert_close(train("gossip"), train("exact"))
 
 
-def test_diloco_does_not_amplify_weights_that_are_loaded_and_a_break_keeps_the_loss():
+def test_diloco_keeps_weights_that_the_program_sets_and_logs_the_loss_after_a_break():
     model, _, data = small_problem()
     model.register_buffer("offset", torch.tensor(1700000001.5, dtype=torch.float64))
     optimizer = torch.optim.SGD(model.parameters(), lr=0)
@@ -72,7 +72,7 @@ def test_diloco_does_not_amplify_weights_that_are_loaded_and_a_break_keeps_the_l
     assert (run.history[-1]["samples"], run.history[-1]["loss"]) == (40, 3)
 
 
-def test_a_parameter_that_is_no_longer_averaged_is_noticed():
+def test_replacing_the_data_of_an_averaged_parameter_raises_an_error():
     model, optimizer, data = small_problem()
     with pytest.raises(hemiola.Error, match="'0.weight' has been replaced"), \
             hemiola.torch.join(model, optimizer, scheme="gossip", quiet=True) as run:
@@ -85,7 +85,7 @@ def test_a_parameter_that_is_no_longer_averaged_is_noticed():
     ({"scheme": "ssp(3)"}, "hemiola.torch.Embedding"),
     ({"scheme": "merge"}, "choose diloco"),
     ({"scheme": "gossip", "state": [torch.amp.GradScaler("cpu")]}, "GradScaler")])
-def test_what_cannot_work_is_refused(options, cause):
+def test_unsupported_schemes_and_state_are_rejected(options, cause):
     model, optimizer, _ = small_problem()
     with pytest.raises(hemiola.Error, match=cause):
         hemiola.torch.join(model, optimizer, quiet=True, **options)

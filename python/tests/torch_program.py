@@ -2,7 +2,7 @@
 
 Its model has a transformer with dropout, a CNN with BatchNorm, and every special kind of parameter.
 The processes cause the plan's faults themselves at fixed steps, and wait until the job has reacted.
-Each process that reaches the end writes what it has seen to result.PID.json.
+Each process that reaches the end writes its results to result.PID.json.
 """
 
 import hashlib
@@ -19,7 +19,7 @@ import numpy as np
 import torch
 from torch import nn
 
-EPOCHS = 4  # of 10 steps, the last of which is short
+EPOCHS = 4  # each has 10 steps, the last of which has a smaller batch
 
 
 class Examples(torch.utils.data.Dataset):
@@ -68,9 +68,9 @@ def events(kind):
     return [event for event in map(json.loads, lines) if event["event"] == kind]
 
 
-def wait_for(kind, holds=lambda event: True):
+def wait_for(kind, condition=lambda event: True):
     deadline = time.monotonic() + 300
-    while not any(map(holds, events(kind))):
+    while not any(map(condition, events(kind))):
         assert time.monotonic() < deadline, f"waited in vain for the event {kind}"
         time.sleep(0.05)
 
@@ -113,11 +113,11 @@ def fault_before_update(plan, number, run):
         wait_for("checkpoint_saved")
         os.kill(int(Path("supervisor").read_text()), signal.SIGKILL)
     if plan == "restart" and number == 27 and not os.path.exists("resumed"):
-        signal.pause()  # until the supervisor's end also ends this process
+        signal.pause()  # this process ends when the supervisor is killed
 
 
 def main(plan):
-    # The first weights are those of the leader, which is node 0.
+    # Each process has its own seed. The job starts from the weights of the leader, node 0.
     node = int(os.environ.get("RANK", 0))
     torch.manual_seed(node + 10 * int(os.environ.get("HEMIOLA_RESTARTS", 0)))
     model = Model(width=9 if plan == "another_model" and node == 1 else 8)

@@ -1,4 +1,4 @@
-"""What PyTorch jobs leave in their record, and the example that writes curves for TensorBoard."""
+"""The records of PyTorch jobs, and the example that writes curves for TensorBoard."""
 
 import runpy
 import time
@@ -82,7 +82,7 @@ def test_the_record_has_the_learning_curves(kind):
 
 
 def test_the_report_names_a_node_that_was_made_slow():
-    # The micro-batches sleep, so that their length hardly depends on the load of the machine.
+    # The micro-batches sleep, so that their duration hardly depends on the load of the machine.
     job = Job(write_script("""
         import time
         import hemiola.torch, torch

@@ -37,7 +37,7 @@ def join():
     torch.manual_seed(0)
     yield join
     for run in runs:
-        with suppress(hemiola.Error), run:  # finishes it, or fails it after a mistake
+        with suppress(hemiola.Error), run:  # finishes the run, or fails it after an error
             pass
 
 
@@ -50,13 +50,14 @@ def whole_batch(run, data, micro_batch_size, compute):
 
 
 def test_the_loss_of_a_transformer_stays_within_1e_5_of_a_plain_loop_for_300_steps(join):
-    first = nn.Sequential(nn.Embedding(20, 16),
-                          nn.TransformerEncoderLayer(16, 2, 32, 0.1, "gelu", batch_first=True),
-                          nn.Linear(16, 20))
+    initial_model = nn.Sequential(
+        nn.Embedding(20, 16),
+        nn.TransformerEncoderLayer(16, 2, 32, 0.1, "gelu", batch_first=True),
+        nn.Linear(16, 20))
     data = torch.randint(20, (160, 8))
 
     def set_up():
-        model = copy.deepcopy(first)
+        model = copy.deepcopy(initial_model)
         optimizer = torch.optim.AdamW(model.parameters(), lr=3e-3)
         scheduler = torch.optim.lr_scheduler.CosineAnnealingLR(optimizer, 300)
 
@@ -167,7 +168,7 @@ def test_every_kind_of_parameter_gets_the_gradient_of_the_whole_batch(join, prec
     assert model.sparse.weight.grad.coalesce().indices().tolist() == [[0, 3, 7, 9, 11]]
 
 
-def test_weights_give_the_mean_over_tokens_also_if_a_micro_batch_has_none(join):
+def test_step_weights_give_the_mean_over_tokens_even_if_a_micro_batch_has_none(join):
     model = nn.Embedding(5, 5)
     plain = copy.deepcopy(model)
     targets = torch.tensor([[1, 2, 3], [4, -100, -100], [-100, -100, -100]])
@@ -188,7 +189,7 @@ def test_weights_give_the_mean_over_tokens_also_if_a_micro_batch_has_none(join):
     assert step.total_weight == 4 and step.means == pytest.approx((loss.item(), 0.25))
 
 
-def test_running_statistics_and_counters_are_those_of_one_process(join):
+def test_running_statistics_and_counters_match_plain_pytorch(join):
     class Counting(nn.Module):
         def __init__(self):
             super().__init__()
@@ -211,7 +212,7 @@ def test_running_statistics_and_counters_are_those_of_one_process(join):
         torch.testing.assert_close(model.state_dict(), plain.state_dict())
 
 
-class Noisy:
+class RandomDataset:
     def __len__(self):
         return 23
 
@@ -222,7 +223,8 @@ class Noisy:
 def test_micro_batches_depend_only_on_the_seed_and_cover_each_pass_once(join):
     def passes(seed=1, **options):
         run = join(nn.Linear(1, 1), seed=seed)
-        loader = run.loader(Noisy(), batch_size=10, micro_batch_size=4, collate_fn=list, **options)
+        loader = run.loader(RandomDataset(), batch_size=10, micro_batch_size=4, collate_fn=list,
+                            **options)
         seen = [{(step.index, step.micro_batch): (batch, torch.rand(()).item())
                  for step in loader for batch in step} for _ in range(2)]
         run.finish()
@@ -319,14 +321,17 @@ def test_a_saved_model_with_tied_and_frozen_weights_loads_with_safetensors(join)
 
 
 def wrapped(wrapper):
-    """The arguments for an instance without the process group that its constructor needs."""
+    """Returns arguments for join() whose model is an instance of the class `wrapper`.
+
+    The constructor is bypassed, because it needs a process group.
+    """
     model = wrapper.__new__(wrapper)
     nn.Module.__init__(model)
     model._fsdp_wrapped_module = nn.Linear(1, 1)
     return dict(model=model, optimizer=torch.optim.SGD(model._fsdp_wrapped_module.parameters()))
 
 
-def test_what_cannot_work_is_refused_with_its_name(join):
+def test_unsupported_arguments_are_rejected_with_an_error_that_names_the_cause(join):
     from torch.distributed.fsdp import FullyShardedDataParallel
 
     model = nn.Linear(1, 1)

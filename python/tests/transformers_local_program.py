@@ -14,7 +14,7 @@ import transformers_program as program
 from hemiola.transformers import Trainer
 
 
-class NotingTrainer(Trainer):
+class RecordingTrainer(Trainer):
     def training_step(self, model, inputs, labels):
         loss = super().training_step(model, inputs, labels)
         faults.note_micro_batch(self.state.global_step + 1, loss=loss.item(), weight=int(labels),
@@ -41,7 +41,7 @@ has_faults = len(sys.argv) > 1
 options = ({"scheme": sys.argv[1], "join_options": {"settings": {"sync.warm_start": 0.05}}}
            if has_faults else {})
 trainer = program.make(
-    partial(NotingTrainer, **options), callbacks=[Observer()], max_steps=24, eval_steps=9,
+    partial(RecordingTrainer, **options), callbacks=[Observer()], max_steps=24, eval_steps=9,
     save_steps=9, save_total_limit=None, load_best_model_at_end=False, eval_on_start=False,
     gradient_accumulation_steps=4 if has_faults else 1)
 faults.note("results", program.result_of(trainer) | {"seconds": 0})

@@ -25,8 +25,8 @@ def accuracy(prediction):
     return {"accuracy": (prediction.predictions[:, :-1] == labels)[labels >= 0].mean()}
 
 
-def make(kind=Trainer, dropout=0.1, callbacks=(), **arguments):
-    """An epoch has 6 steps, of which the last has two micro-batches and 5 examples."""
+def make(trainer_class=Trainer, dropout=0.1, callbacks=(), **arguments):
+    """Returns a trainer. An epoch has 6 steps, the last with 5 examples in two micro-batches."""
     torch.set_num_threads(1)
     torch.manual_seed(0)
     model = transformers.GPT2LMHeadModel(transformers.GPT2Config(
@@ -40,10 +40,10 @@ def make(kind=Trainer, dropout=0.1, callbacks=(), **arguments):
         load_best_model_at_end=True, metric_for_best_model="loss", use_cpu=True,
         include_num_input_tokens_seen="all")
     stopping = transformers.EarlyStoppingCallback(4, early_stopping_threshold=0.3)
-    return kind(model, transformers.TrainingArguments(**defaults | arguments),
-                train_dataset=texts(65, seed=1), eval_dataset=texts(22, seed=2),
-                compute_metrics=accuracy, callbacks=[stopping, Reporter(), *callbacks],
-                preprocess_logits_for_metrics=lambda logits, labels: logits.argmax(-1))
+    return trainer_class(model, transformers.TrainingArguments(**defaults | arguments),
+                         train_dataset=texts(65, seed=1), eval_dataset=texts(22, seed=2),
+                         compute_metrics=accuracy, callbacks=[stopping, Reporter(), *callbacks],
+                         preprocess_logits_for_metrics=lambda logits, labels: logits.argmax(-1))
 
 
 def without_times(logs):
@@ -52,7 +52,7 @@ def without_times(logs):
 
 
 class Reporter(transformers.TrainerCallback):
-    """Writes as the integrations do."""
+    """Writes the logs from the main process only, as Hugging Face's logging integrations do."""
 
     def on_log(self, args, state, control, logs, **_):
         if state.is_world_process_zero:
@@ -86,7 +86,7 @@ class FailingTrainer(Trainer):
         return super().training_step(*arguments)
 
 
-class Waiting(transformers.TrainerCallback):
+class WaitForJoins(transformers.TrainerCallback):
     def on_evaluate(self, args, state, control, **_):
         if state.global_step == 16:  # in the middle of an epoch, between evaluating and saving
             wait_for_joins(1)
@@ -96,4 +96,4 @@ class Waiting(transformers.TrainerCallback):
 
 
 if __name__ == "__main__":
-    note("results", result_of(make(FailingTrainer, callbacks=[Waiting()])))
+    note("results", result_of(make(FailingTrainer, callbacks=[WaitForJoins()])))

@@ -1,4 +1,4 @@
-"""Hugging Face's Trainer. Importing it takes seconds, so few tests start a job of nodes."""
+"""Hugging Face's Trainer. Importing it takes seconds, so few tests start a multi-node job."""
 
 import json
 import os
@@ -30,7 +30,7 @@ def history(trainer):
 
 
 def files(folder):
-    """What the output folder has, without the files that differ from run to run."""
+    """Maps each name in the folder to the contents that are the same in every run, or to None."""
     contents = {}
     for path in Path(folder).rglob("*"):
         name = str(path.relative_to(folder))
@@ -42,7 +42,7 @@ def files(folder):
     return contents
 
 
-def test_kills_of_the_leader_and_joins_change_nothing(monkeypatch):
+def test_killing_the_leader_and_replacing_it_changes_neither_results_nor_files(monkeypatch):
     Path("alone").mkdir()
     with monkeypatch.context() as patch:
         patch.chdir("alone")
@@ -67,7 +67,7 @@ def test_kills_of_the_leader_and_joins_change_nothing(monkeypatch):
 
 
 @pytest.mark.parametrize("scheme, has_faults", [("diloco(2)", True), ("gossip", False)])
-def test_local_steps_log_the_whole_job_and_save_the_averaged_model(scheme, has_faults):
+def test_local_steps_log_metrics_of_all_nodes_and_save_the_averaged_model(scheme, has_faults):
     result = faults.run_local_steps(Path(__file__).with_name("transformers_local_program.py"),
                                     has_faults, scheme)
     exact_steps = {noted["step"] for noted in notes("micro_batches") if not noted["is_local"]}
@@ -101,7 +101,7 @@ def test_local_steps_log_the_whole_job_and_save_the_averaged_model(scheme, has_f
 @pytest.mark.parametrize("arguments", [
     {}, {"eval_strategy": "epoch", "save_strategy": "best", "logging_strategy": "epoch",
          "save_total_limit": 1, "dataloader_num_workers": 1, "label_smoothing_factor": 0.1}])
-def test_alone_it_agrees_with_the_original(arguments):
+def test_on_one_node_the_trainer_agrees_with_the_original_trainer(arguments):
     arguments = arguments | {"dropout": 0, "num_train_epochs": 3}
     ours = train_alone(program.make(output_dir="ours", **arguments))
     original = program.make(transformers.Trainer, output_dir="original", **arguments)
@@ -114,7 +114,7 @@ def test_alone_it_agrees_with_the_original(arguments):
                                atol=1e-4, rtol=0)
 
 
-def test_it_resumes_from_its_own_checkpoint_in_the_middle_of_an_epoch():
+def test_the_trainer_resumes_from_its_own_checkpoint_in_the_middle_of_an_epoch():
     arguments = {"max_steps": 14, "save_total_limit": None, "eval_on_start": False,
                  "load_best_model_at_end": False}
     whole = train_alone(program.make(**arguments))
@@ -135,7 +135,7 @@ def test_outputs_that_are_too_large_to_share_give_the_same_metrics(monkeypatch):
 
 
 @pytest.mark.parametrize("option", ["auto_find_batch_size", "push_to_hub", "save_on_each_node"])
-def test_options_that_cannot_work_are_refused(option):
+def test_unsupported_training_arguments_are_rejected(option):
     with pytest.raises(hemiola.Error, match=option):
         program.make(**{option: True})
 

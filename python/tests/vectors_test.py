@@ -11,20 +11,20 @@ import polars as pl
 import pyarrow as pa
 import pytest
 
-RANDOM = np.random.default_rng(0)
-SENTENCES = [[f"{topic}{n}" for n in RANDOM.integers(10, size=8)] for topic in "Abc" * 700]
+RNG = np.random.default_rng(0)
+SENTENCES = [[f"{topic}{n}" for n in RNG.integers(10, size=8)] for topic in "Abc" * 700]
 
 
-def words(sentences):
+def fit_word2vec(sentences):
     return hm.Word2Vec(vector_size=16, sample=0, workers=1).fit(sentences)
 
 
 def test_words_of_a_topic_are_near_and_gensim_agrees():
-    model = pickle.loads(pickle.dumps(words(SENTENCES)))
+    model = pickle.loads(pickle.dumps(fit_word2vec(SENTENCES)))
     assert {word[0] for word, _ in model.most_similar("A1", topn=9)} == {"A"}
-    question = ["A1", "b1"], ["A2"]
-    assert dict(model.most_similar(*question, topn=9)) == pytest.approx(
-        dict(model.to_gensim().most_similar(*question, topn=9)), abs=1e-5)
+    query = ["A1", "b1"], ["A2"]
+    assert dict(model.most_similar(*query, topn=9)) == pytest.approx(
+        dict(model.to_gensim().most_similar(*query, topn=9)), abs=1e-5)
     assert model.score([("A1", "A2", 9), ("A1", "b2", 1), ("A1", "?", 5)]) == pytest.approx(1)
     assert model.most_similar(model["A1"])[0] == ("A1", pytest.approx(1))
     with pytest.raises(hm.Error, match="does not have 'z'"):
@@ -32,19 +32,19 @@ def test_words_of_a_topic_are_near_and_gensim_agrees():
 
 
 def test_each_form_of_text_gives_the_same_vectors():
-    texts, wanted = [" ".join(sentence) for sentence in SENTENCES], words(SENTENCES)["b1"]
+    texts, wanted = [" ".join(sentence) for sentence in SENTENCES], fit_word2vec(SENTENCES)["b1"]
     Path("t.txt").write_text("\n".join(texts) + "\n")
     for form in ("t.txt", iter(texts), pd.Series(SENTENCES), pl.Series(SENTENCES),
                  pa.table({"text": texts})):
-        assert (words(form)["b1"] == wanted).all()
+        assert (fit_word2vec(form)["b1"] == wanted).all()
 
 
 @pytest.mark.parametrize("sentence", [["New York", "[a", "b\n"], [3, 4, 5]])
-def test_words_may_have_blanks_or_be_numbers(sentence):
-    assert words([sentence] * 50).words_ == sentence
+def test_words_may_contain_whitespace_or_be_numbers(sentence):
+    assert fit_word2vec([sentence] * 50).words_ == sentence
 
 
-def test_a_graph_is_completed_and_remembers_its_facts():
+def test_a_pickled_graph_model_predicts_hidden_facts_and_remembers_the_known_ones():
     facts = [(f"p {a}", step, f"p {b}") for a in range(60) for b in range(60) for step in (1, 2)
              if (a + step) % 6 == b % 6]
     hidden = facts[::23]
@@ -59,7 +59,7 @@ def test_a_graph_is_completed_and_remembers_its_facts():
     assert int(model.most_similar("p 7")[0][0][2:]) % 6 == 1
 
 
-def test_a_graph_is_measured_the_same_without_the_file_of_its_facts():
+def test_a_graph_model_evaluates_the_same_after_its_training_file_is_deleted():
     facts = [(f"p{a}", "knows", f"p{a % 7}") for a in range(60)]
     pd.DataFrame(facts).to_csv("facts.tsv", sep="\t", header=False, index=False)
     model = hm.KnowledgeGraph(dim=4, epochs=1).fit("facts.tsv")

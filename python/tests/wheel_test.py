@@ -1,4 +1,4 @@
-"""What people install."""
+"""The wheel and the source package that users install."""
 
 import os
 import subprocess
@@ -32,17 +32,19 @@ def test_the_source_package_has_sources_and_nothing_built(dist):
     assert not [name for name in names if name.startswith("build")]
 
 
-def test_a_clean_environment_needs_only_numpy_and_half_a_minute(dist):
+def test_installing_and_training_in_a_clean_environment_needs_only_numpy_and_30_seconds(dist):
     ratings().to_csv("mine.csv", index=False)
     subprocess.run([sys.executable, "-m", "venv", "--without-pip", "clean"], check=True)
     before = os.times()
     (wheel,) = dist.glob("*.whl")
-    for words in ([sys.executable, "-m", "pip", "--python", "clean", "install", wheel],
-                  ["clean/bin/hemiola", "train", "mine.csv", "--nodes", "2"],
-                  ["clean/bin/python", "-c",
-                   "import hemiola; assert hemiola.Recommender().fit('mine.csv').recommend('u1')"]):
-        subprocess.run(words, check=True)
-    seconds = sum(os.times()[2:4]) - sum(before[2:4])  # of CPU: other tests run beside this one
+    for arguments in (
+            [sys.executable, "-m", "pip", "--python", "clean", "install", wheel],
+            ["clean/bin/hemiola", "train", "mine.csv", "--nodes", "2"],
+            ["clean/bin/python", "-c",
+             "import hemiola; assert hemiola.Recommender().fit('mine.csv').recommend('u1')"]):
+        subprocess.run(arguments, check=True)
+    # This is the CPU time of the child processes, because other tests run at the same time.
+    seconds = sum(os.times()[2:4]) - sum(before[2:4])
     print(f"first result after {seconds:.1f} CPU s, {os.times().elapsed - before.elapsed:.1f} s")
     assert seconds <= 30
     installed = Path("clean/lib").glob("*/site-packages/*.dist-info")

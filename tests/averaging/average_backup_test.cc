@@ -11,8 +11,9 @@ namespace {
 
 const char* const kTopologies[] = {"", "ring", "random(3)", "complete", "star", "torus", "tree"};
 
-// 1 + Exp(0.2) ms. With probability 1 / n a step takes six times as long.
-Duration transient(uint64_t seed, uint32_t n, WorkerId w, uint32_t step) {
+// A step takes 1 ms plus an exponentially distributed time with a mean of 0.2 ms. With probability
+// 1 / n it takes six times as long.
+Duration straggling_step_time(uint64_t seed, uint32_t n, WorkerId w, uint32_t step) {
   Random random(mix(seed, w.value, step));
   double ms = 1 - 0.2 * std::log(1 - random.uniform());
   if (random.chance(1.0 / n)) ms *= 6;
@@ -30,17 +31,19 @@ Trial backup_trial(uint64_t seed) {
   trial.workers_per_node = 1 + static_cast<uint32_t>(random.below(3));
   trial.floats = 1 + static_cast<uint32_t>(random.below(40));
   trial.steps = 30;
-  // from none to the length of a step
+  // The jitter ranges from zero to almost the duration of a step.
   trial.network.jitter = microseconds(static_cast<int64_t>(random.below(3) * 400));
   trial.network.latency = microseconds(static_cast<int64_t>(5 + random.below(2) * 600));
   const uint32_t n = trial.workers();
-  trial.time = [seed, n](WorkerId w, uint32_t step) { return transient(seed, n, w, step); };
+  trial.time = [seed, n](WorkerId w, uint32_t step) {
+    return straggling_step_time(seed, n, w, step);
+  };
   return trial;
 }
 
-void expect_rows(const RoundsWatch& watch, uint32_t round) {
+void expect_valid_mixing_weights(const RoundsWatch& watch, uint32_t round) {
   const auto& records = watch.rounds().at(round);
-  watch.used(round);
+  watch.used(round);  // checks that both ends of each edge agree
   for (const auto& [w, record] : records) {
     double sum = record.row.own;
     for (const double of : record.row.of) sum += of;
@@ -59,7 +62,7 @@ void expect_rows(const RoundsWatch& watch, uint32_t round) {
   }
 }
 
-TEST(AverageBackup, Both_ends_agree_on_every_edge_and_the_mean_stays) {
+TEST(AverageBackup, Both_ends_agree_on_every_edge_and_the_mean_is_preserved) {
   for (uint64_t seed = 1; seed <= 200; ++seed) {
     Trial trial = backup_trial(seed);
     RoundsWatch watch(trial);
@@ -68,7 +71,7 @@ TEST(AverageBackup, Both_ends_agree_on_every_edge_and_the_mean_stays) {
     ASSERT_TRUE(result.outcome.finished) << seed << " " << result.outcome.stuck_reason;
     Vectors x = in_double(starts);
     for (const auto& [round, records] : watch.rounds()) {
-      expect_rows(watch, round);
+      expect_valid_mixing_weights(watch, round);
       x = watch.mixed(x, round);
     }
     const auto wanted = mean_of(starts);
@@ -81,7 +84,7 @@ TEST(AverageBackup, Both_ends_agree_on_every_edge_and_the_mean_stays) {
   }
 }
 
-TEST(AverageBackup, All_come_to_the_mean_of_the_starts) {
+TEST(AverageBackup, All_replicas_converge_to_the_mean_of_their_initial_values) {
   for (uint64_t seed = 1; seed <= 50; ++seed) {
     Trial trial = backup_trial(seed);
     trial.options.topology = seed % 2 ? "random(3)" : "complete";
@@ -93,8 +96,7 @@ TEST(AverageBackup, All_come_to_the_mean_of_the_starts) {
   }
 }
 
-// At the end of each cycle replicas are nearer to their mean than one cycle before.
-TEST(AverageBackup, Every_epoch_brings_the_replicas_nearer) {
+TEST(AverageBackup, Every_cycle_brings_the_replicas_nearer_to_their_mean) {
   for (uint64_t seed = 1; seed <= 200; ++seed) {
     Trial trial = backup_trial(seed);
     RoundsWatch watch(trial);
@@ -106,7 +108,7 @@ TEST(AverageBackup, Every_epoch_brings_the_replicas_nearer) {
     double before = spread_of(x);
     for (const auto& [round, records] : watch.rounds()) {
       if (cycle < cycles.size() && round == cycles[cycle]) {
-        EXPECT_LT(spread_of(x), before * (1 - 1e-9) + 1e-20) << seed << " epoch " << cycle;
+        EXPECT_LT(spread_of(x), before * (1 - 1e-9) + 1e-20) << seed << " cycle " << cycle;
         before = spread_of(x);
         ++cycle;
       }
@@ -116,7 +118,7 @@ TEST(AverageBackup, Every_epoch_brings_the_replicas_nearer) {
 }
 
 // A job with very fast messages, whose workers start together.
-Trial quick_trial(const std::string& rule, uint64_t seed, uint32_t n, const char* topology) {
+Trial fast_network_trial(const std::string& rule, uint64_t seed, uint32_t n, const char* topology) {
   Trial trial;
   trial.seed = seed;
   trial.options.rule = parse_average(rule);
@@ -129,9 +131,9 @@ Trial quick_trial(const std::string& rule, uint64_t seed, uint32_t n, const char
   return trial;
 }
 
-// Decides with full knowledge. A round closes as soon as both ends of some tree edge, which the
-// cycle has not used yet, have finished their steps. All workers that have finished by then take
-// part.
+// Decides when a round closes, given the times at which all workers finish their steps. A round
+// closes as soon as both ends of some tree edge, which the cycle has not used yet, have finished
+// their steps. All workers that have finished by then take part.
 class Oracle {
  public:
   explicit Oracle(const Graph& tree) : n_(tree.size()), tree_(edges_of(tree)), used_(n_ - 1) {}
@@ -156,18 +158,18 @@ class Oracle {
   std::vector<bool> used_;
 };
 
-// The workers decide the same as the oracle. Only a worker that ends its step while the news of a
-// close is in flight may be in or out, which is rare here.
-TEST(AverageBackupTree, The_distributed_close_takes_whom_the_oracle_takes) {
-  constexpr int64_t kNews = 200'000;  // ns; news reach all workers and return in less
-  uint64_t compared = 0, close_calls = 0;
+// A worker that ends its step while the message `close` is still spreading may or may not take part
+// in the round. Such borderline cases must be rare.
+TEST(AverageBackupTree, Each_round_has_the_participants_that_the_oracle_chooses) {
+  constexpr int64_t kRoundTripNs = 200'000;  // a bound on reaching all workers and returning
+  uint64_t compared = 0, borderline_cases = 0;
   for (uint64_t seed = 1; seed <= 100; ++seed) {
     const auto n = static_cast<uint32_t>(3 + seed % 8);
     Trial trial =
-        quick_trial("backup_workers", seed, n, kTopologies[seed % std::size(kTopologies)]);
+        fast_network_trial("backup_workers", seed, n, kTopologies[seed % std::size(kTopologies)]);
     trial.steps = 40;
     trial.time = [seed, n](WorkerId w, uint32_t step) {
-      return Duration{100 * transient(seed, n, w, step).ns};
+      return Duration{100 * straggling_step_time(seed, n, w, step).ns};
     };
     RoundsWatch watch(trial);
     const Result result = run(trial);
@@ -183,13 +185,15 @@ TEST(AverageBackupTree, The_distributed_close_takes_whom_the_oracle_takes) {
         done.push_back(began + trial.time(WorkerId{w}, step[w]).ns);
       }
       const int64_t closed = oracle.closes_at(done);
-      const int64_t heard = std::max(closed, last_close + kNews) + kNews;
+      const int64_t known_to_all = std::max(closed, last_close + kRoundTripNs) + kRoundTripNs;
       std::vector<bool> active(n);
       for (uint32_t w = 0; w < n; ++w) {
         active[w] = records.contains(w);
-        const bool close_call = done[w] > closed - kNews && done[w] <= heard && done[w] != closed;
-        close_calls += close_call;
-        EXPECT_TRUE(close_call || active[w] == (done[w] <= closed)) << seed << " round " << round;
+        const bool is_borderline =
+            done[w] > closed - kRoundTripNs && done[w] <= known_to_all && done[w] != closed;
+        borderline_cases += is_borderline;
+        EXPECT_TRUE(is_borderline || active[w] == (done[w] <= closed))
+            << seed << " round " << round;
         ++compared;
         step[w] += active[w];
       }
@@ -198,16 +202,16 @@ TEST(AverageBackupTree, The_distributed_close_takes_whom_the_oracle_takes) {
     }
   }
   EXPECT_GT(compared, 30'000u);
-  EXPECT_LT(close_calls, compared / 50);
+  EXPECT_LT(borderline_cases, compared / 50);
 }
 
 // With equal speeds all workers are ready whenever a round closes.
-TEST(AverageBackup, Equal_speeds_give_what_consensus_gives_bit_by_bit) {
+TEST(AverageBackup, With_equal_speeds_the_result_has_the_same_bits_as_under_consensus) {
   for (const char* topology : {"ring", "random(3)", "complete", "star"}) {
     std::vector<std::vector<float>> values[2];
     for (const bool backup : {false, true}) {
       const std::string rule = "backup_workers";
-      Trial trial = quick_trial(backup ? rule : "consensus", 7, 8, topology);
+      Trial trial = fast_network_trial(backup ? rule : "consensus", 7, 8, topology);
       trial.change = [](WorkerId w, uint32_t step, std::span<float> x) {
         for (float& v : x) v += 0.1f * (static_cast<float>(w.value + step % 3) - v);
       };
@@ -220,31 +224,33 @@ TEST(AverageBackup, Equal_speeds_give_what_consensus_gives_bit_by_bit) {
 }
 
 TEST(AverageBackup, Two_workers_wait_for_each_other) {
-  Trial trial = quick_trial("backup_workers", 3, 2, "complete");
-  trial.time = [](WorkerId w, uint32_t step) { return transient(3, 2, w, step); };
+  Trial trial = fast_network_trial("backup_workers", 3, 2, "complete");
+  trial.time = [](WorkerId w, uint32_t step) { return straggling_step_time(3, 2, w, step); };
   RoundsWatch watch(trial);
   ASSERT_TRUE(run(trial).outcome.finished);
   EXPECT_EQ(watch.rounds().size(), trial.steps);
   EXPECT_EQ(watch.part(0).missed + watch.part(1).missed, 0u);
 }
 
-// The requirement: ten workers on a random graph, where some steps take six times as long. An
-// iteration is a round.
-TEST(AverageBackup, An_iteration_is_shorter_by_more_than_half_than_when_all_wait) {
-  double length[2] = {}, speed[2] = {};
+// Checks the goal in docs/protocols/backup.md, with ten workers on a random graph and some steps
+// that take six times as long. An iteration is a round.
+TEST(AverageBackup, An_iteration_takes_less_than_half_as_long_as_under_consensus) {
+  double round_seconds[2] = {}, steps_per_second[2] = {};
   for (uint64_t seed = 1; seed <= 5; ++seed) {
     for (const bool backup : {false, true}) {
       const std::string rule = "backup_workers";
-      Trial trial = quick_trial(backup ? rule : "consensus", seed, 10, "random(4)");
+      Trial trial = fast_network_trial(backup ? rule : "consensus", seed, 10, "random(4)");
       trial.steps = 200;
       trial.network.latency = microseconds(20);
-      trial.time = [seed](WorkerId w, uint32_t step) { return transient(seed, 10, w, step); };
+      trial.time = [seed](WorkerId w, uint32_t step) {
+        return straggling_step_time(seed, 10, w, step);
+      };
       RoundsWatch watch(trial);
       uint32_t rounds = 0;
       Instant end;
       const Result result = run(trial);
       ASSERT_TRUE(result.outcome.finished);
-      // until the first worker has no work left
+      // Measure only until the first worker has no work left.
       for (const auto& ends : result.step_ends) {
         end = end.ns == 0 ? ends.back() : std::min(end, ends.back());
       }
@@ -258,46 +264,46 @@ TEST(AverageBackup, An_iteration_is_shorter_by_more_than_half_than_when_all_wait
           break;
         }
       }
-      length[backup] += (end - Instant{}).seconds() / rounds / 5;
+      round_seconds[backup] += (end - Instant{}).seconds() / rounds / 5;
       for (const auto& ends : result.step_ends) {
         const auto done =
             std::count_if(ends.begin(), ends.end(), [&](Instant t) { return t <= end; });
-        speed[backup] += static_cast<double>(done) / (end - Instant{}).seconds() / 5;
+        steps_per_second[backup] += static_cast<double>(done) / (end - Instant{}).seconds() / 5;
       }
     }
   }
-  const double cut = 1 - length[1] / length[0];
-  RecordProperty("cut", std::to_string(cut));
+  const double reduction = 1 - round_seconds[1] / round_seconds[0];
+  RecordProperty("cut", std::to_string(reduction));
   printf("an iteration takes %.2f ms instead of %.2f ms: %.0f %% less; %.2f times the steps/s\n",
-         1e3 * length[1], 1e3 * length[0], 100 * cut, speed[1] / speed[0]);
-  EXPECT_GE(cut, 0.55);
+         1e3 * round_seconds[1], 1e3 * round_seconds[0], 100 * reduction,
+         steps_per_second[1] / steps_per_second[0]);
+  EXPECT_GE(reduction, 0.55);
 }
 
-// Notes are small, and replicas are only sent to other participants.
-TEST(AverageBackup, It_sends_replicas_along_used_edges_and_a_few_notes) {
+TEST(AverageBackup, Replicas_are_sent_only_along_used_edges_and_control_messages_are_small) {
   Trial trial = backup_trial(12);
   trial.nodes = 8;
   trial.workers_per_node = 1;
   trial.floats = 1000;
   trial.has_tiny_chunks = false;
   RoundsWatch watch(trial);
-  size_t most = 0;
-  uint64_t models = 0;
+  size_t largest_control_message = 0;
+  uint64_t replicas_sent = 0;
   trial.meddle = [&](std::vector<Outbox::Send>& sends, size_t first) {
     for (size_t i = first; i < sends.size(); ++i) {
       if (sends[i].kind == Kind::mix) {
-        ++models;
+        ++replicas_sent;
       } else if (sends[i].kind < Kind::propose && sends[i].kind > Kind::mix) {
-        most = std::max(most, sends[i].body.size());
+        largest_control_message = std::max(largest_control_message, sends[i].body.size());
       }
     }
   };
   ASSERT_TRUE(run(trial).outcome.finished);
   uint64_t used = 0;
   for (const auto& [round, records] : watch.rounds()) used += watch.used(round).size();
-  EXPECT_EQ(models, 2 * used);
-  EXPECT_GT(most, 0u);
-  EXPECT_LE(most + 32, 100u);
+  EXPECT_EQ(replicas_sent, 2 * used);
+  EXPECT_GT(largest_control_message, 0u);
+  EXPECT_LE(largest_control_message + 32, 100u);
 }
 
 TEST(AverageBackup, The_same_seed_gives_the_same_bits) {

@@ -52,7 +52,7 @@ Trial borrowed_trial(const char* rule, uint64_t seed) {
   return trial;
 }
 
-TEST_P(AverageBorrowed, The_mean_in_place_has_the_same_bits_everywhere_and_keeps_the_sum) {
+TEST_P(AverageBorrowed, The_in_place_mean_has_the_same_bits_in_all_workers_and_preserves_the_sum) {
   for (uint64_t seed = 1; seed <= 40; ++seed) {
     Trial trial = borrowed_trial(GetParam(), seed);
     Result result;
@@ -64,7 +64,7 @@ TEST_P(AverageBorrowed, The_mean_in_place_has_the_same_bits_everywhere_and_keeps
 }
 
 // Without a mean and its barrier, messages of the next pass reach workers that are still idle.
-TEST_P(AverageBorrowed, An_exchange_that_an_idle_worker_has_joined_ends_before_it_computes) {
+TEST_P(AverageBorrowed, An_idle_worker_finishes_its_exchange_before_it_computes_again) {
   for (uint64_t seed = 1; seed <= 30; ++seed) {
     Trial trial = borrowed_trial(GetParam(), seed);
     trial.nodes = 4;
@@ -121,9 +121,10 @@ TEST_P(AverageBorrowed, Statistics_are_averaged_by_the_exact_mean_and_by_nothing
   }
 }
 
-// Only worker 0 takes steps. It exchanges after every eighth, and may get the result after the
-// next.
-TEST(AverageBorrowedSteps, A_step_without_an_exchange_touches_no_memory) {
+// Only worker 0 takes steps. It exchanges after every eighth step, and may get the result after the
+// following one. The model is hidden after the other six steps. As a negative control, hiding it
+// after the eighth step too must stop the job.
+TEST(AverageBorrowedSteps, A_step_without_an_exchange_does_not_access_the_borrowed_arrays) {
   for (const char* rule : {"local(8)", "gossip(8)", "diloco(8)"}) {
     for (const uint32_t last_hidden : {6u, 7u}) {
       Trial trial;

@@ -26,7 +26,7 @@ Result run_on_slow_links(const char* rule, const char* codec, uint32_t chunks, C
   return result;
 }
 
-TEST(AverageChunks, Messages_and_bytes_in_flight_do_not_grow_with_the_model) {
+TEST(AverageChunks, Message_size_and_bytes_in_flight_do_not_grow_with_the_model) {
   for (const char* rule : {"allreduce", "local(2)", "outer(2)", "diloco(2)", "merge", "gossip",
                            "pushsum", "consensus", "backup_workers", "groups", "groups(2)"}) {
     for (const char* codec : {"none", "quantise(8)"}) {
@@ -34,7 +34,7 @@ TEST(AverageChunks, Messages_and_bytes_in_flight_do_not_grow_with_the_model) {
       for (const uint32_t chunks : {50u, 200u}) {
         const Result result = run_on_slow_links(rule, codec, chunks, kSmallChunks);
         EXPECT_LE(result.largest_message, kChunkBytes) << rule << " " << codec;
-        // A round, a trade and their answers may share a link.
+        // Under groups, a round, a trade between groups and the answers to both may share a link.
         EXPECT_LE(result.most_in_flight, 4 * kSmallChunks.window * kChunkBytes)
             << rule << " " << codec << " " << chunks;
       }

@@ -45,7 +45,7 @@ Trial codec_trial(const char* rule, const char* codec, uint64_t seed) {
   return trial;
 }
 
-Trial troubled_codec_trial(const char* rule, uint64_t seed) {
+Trial codec_trial_with_faults(const char* rule, uint64_t seed) {
   const char* const topologies[] = {"", "ring", "complete", "star", "tree"};
   Random random(seed);
   const auto codecs = codecs_for(rule);
@@ -69,9 +69,9 @@ Trial troubled_codec_trial(const char* rule, uint64_t seed) {
   return trial;
 }
 
-TEST_P(AverageCodec, The_mean_stays_whatever_is_left_out_lost_or_doubled) {
+TEST_P(AverageCodec, The_mean_is_preserved_despite_compression_and_lost_or_duplicated_messages) {
   for (uint64_t seed = 1; seed <= 150; ++seed) {
-    Trial trial = troubled_codec_trial(GetParam(), seed);
+    Trial trial = codec_trial_with_faults(GetParam(), seed);
     Result result;
     ASSERT_LT(drift_of_the_mean(trial, &result), 1e-5)
         << "seed " << seed << " " << trial.options.codec.name() << " "
@@ -79,9 +79,9 @@ TEST_P(AverageCodec, The_mean_stays_whatever_is_left_out_lost_or_doubled) {
   }
 }
 
-// Where only some of a group take part in a round, the error of one run jumps up now and then
-// (docs/protocols/groups.md). There the geometric mean over seeds must fall.
-TEST_P(AverageCodec, Without_gradients_all_come_to_the_mean_and_nearer_with_every_hundred_rounds) {
+// When only some members of a group take part in a round, the error of a single run occasionally
+// rises (docs/protocols/groups.md). In that case the geometric mean over many seeds must fall.
+TEST_P(AverageCodec, Without_gradients_the_distance_from_the_mean_falls_with_more_rounds) {
   const uint32_t seeds = GetParam() == std::string("groups(4, 2)") ? 30 : 1;
   for (const char* codec : codecs_for(GetParam())) {
     for (const char* topology : {"ring", "complete"}) {
@@ -102,7 +102,7 @@ TEST_P(AverageCodec, Without_gradients_all_come_to_the_mean_and_nearer_with_ever
   }
 }
 
-TEST_P(AverageCodec, All_come_to_the_mean_also_in_tiny_chunks) {
+TEST_P(AverageCodec, All_replicas_converge_to_the_mean_even_with_tiny_chunks) {
   uint64_t seed = 0;
   for (const char* codec : codecs_for(GetParam())) {
     Trial trial = codec_trial(GetParam(), codec, ++seed);
@@ -114,7 +114,7 @@ TEST_P(AverageCodec, All_come_to_the_mean_also_in_tiny_chunks) {
 }
 
 // Each worker has its own optimum and curvature.
-Result descent(const char* rule, const char* codec) {
+Result run_noisy_descent(const char* rule, const char* codec) {
   Trial trial = codec_trial(rule, codec, 3);
   trial.steps = 1500;
   trial.change = [](WorkerId w, uint32_t step, std::span<float> x) {
@@ -128,20 +128,23 @@ Result descent(const char* rule, const char* codec) {
   return run(trial);
 }
 
-TEST_P(AverageCodec, With_gradients_a_run_stays_near_the_one_with_plain_floats) {
-  const Result dense = descent(GetParam(), "none");
+TEST_P(AverageCodec, With_gradients_a_compressed_run_ends_near_the_uncompressed_one) {
+  const Result uncompressed = run_noisy_descent(GetParam(), "none");
   for (const char* codec : codecs_for(GetParam())) {
-    const Result packed = descent(GetParam(), codec);
-    ASSERT_TRUE(packed.outcome.finished) << codec;
-    double off = 0;
-    for (size_t i = 0; i < dense.means[0].size(); ++i) {
-      off = std::max(off, std::abs(0.0 + packed.means[0][i] - dense.means[0][i]));
+    const Result compressed = run_noisy_descent(GetParam(), codec);
+    ASSERT_TRUE(compressed.outcome.finished) << codec;
+    double largest_difference = 0;
+    for (size_t i = 0; i < uncompressed.means[0].size(); ++i) {
+      largest_difference = std::max(
+          largest_difference, std::abs(0.0 + compressed.means[0][i] - uncompressed.means[0][i]));
     }
-    EXPECT_LT(off, 1.5) << codec;
-    // For 200 numbers whose optima are 40 apart.
-    const bool fine = codec == std::string("bf16") || codec == std::string("quantise(8)") ||
-                      codec == std::string("quantise(4)");
-    EXPECT_LT(packed.distances[0], fine ? 8 * dense.distances[0] + 1 : 500) << codec;
+    EXPECT_LT(largest_difference, 1.5) << codec;
+    // The squared distance is summed over 200 numbers, whose optima differ by about 40 between
+    // workers.
+    const bool is_precise = codec == std::string("bf16") || codec == std::string("quantise(8)") ||
+                            codec == std::string("quantise(4)");
+    EXPECT_LT(compressed.distances[0], is_precise ? 8 * uncompressed.distances[0] + 1 : 500)
+        << codec;
   }
 }
 
@@ -155,18 +158,18 @@ double bytes_of(const char* rule, const char* codec) {
   return static_cast<double>(result.bytes_sent);
 }
 
-TEST_P(AverageCodec, Bytes_on_the_wire_fall_as_they_should) {
-  const double floats = bytes_of(GetParam(), "none");
-  // Under groups the owners trade means as floats. Under all schemes the mean at the end of a pass
-  // is sent as floats.
+TEST_P(AverageCodec, Compression_reduces_the_bytes_sent_by_the_expected_factor) {
+  const double uncompressed = bytes_of(GetParam(), "none");
+  // Some values are not compressed: the means that groups trade with each other, and under all
+  // schemes the mean at the end of a pass.
   const bool groups = std::string_view(GetParam()).starts_with("groups");
-  EXPECT_LT(bytes_of(GetParam(), "bf16") / floats, groups ? 0.65 : 0.58);
-  EXPECT_LT(bytes_of(GetParam(), "quantise(8)") / floats, groups ? 0.5 : 0.36);
-  EXPECT_LT(bytes_of(GetParam(), "quantise(4)") / floats, groups ? 0.4 : 0.25);
+  EXPECT_LT(bytes_of(GetParam(), "bf16") / uncompressed, groups ? 0.65 : 0.58);
+  EXPECT_LT(bytes_of(GetParam(), "quantise(8)") / uncompressed, groups ? 0.5 : 0.36);
+  EXPECT_LT(bytes_of(GetParam(), "quantise(4)") / uncompressed, groups ? 0.4 : 0.25);
 }
 
-TEST_P(AverageCodec, A_message_has_the_bytes_of_the_codec) {
-  if (std::string_view(GetParam()).starts_with("groups")) return;  // sends blocks
+TEST_P(AverageCodec, Messages_average_at_most_the_encoded_size_plus_a_header) {
+  if (std::string_view(GetParam()).starts_with("groups")) return;  // it sends blocks, not replicas
   for (const char* codec : codecs_for(GetParam())) {
     Trial trial = codec_trial(GetParam(), codec, 2);
     trial.floats = 20'000;
@@ -174,9 +177,9 @@ TEST_P(AverageCodec, A_message_has_the_bytes_of_the_codec) {
     trial.meddle = [&](std::vector<Outbox::Send>& sends, size_t first) {
       for (size_t i = first; i < sends.size(); ++i) {
         const Kind kind = sends[i].kind;
-        const bool values = kind == Kind::mix || kind == Kind::propose || kind == Kind::accept ||
-                            kind == Kind::push;
-        if (!values) continue;
+        const bool carries_values = kind == Kind::mix || kind == Kind::propose ||
+                                    kind == Kind::accept || kind == Kind::push;
+        if (!carries_values) continue;
         ++messages;
         bytes += sends[i].body.size();
       }
@@ -184,21 +187,22 @@ TEST_P(AverageCodec, A_message_has_the_bytes_of_the_codec) {
     scattered_starts(trial);
     ASSERT_TRUE(run(trial).outcome.finished);
     EXPECT_GT(messages, 60u);
-    const size_t heads = 36, most = make_codec(codec)->bytes_for(trial.floats) + heads;
-    EXPECT_LE(bytes, messages * most) << codec;
-    EXPECT_LT(most, trial.floats * (codec == std::string("bf16") ? 2.1 : 1.1)) << codec;
+    const size_t header_bytes = 36,
+                 max_bytes = make_codec(codec)->bytes_for(trial.floats) + header_bytes;
+    EXPECT_LE(bytes, messages * max_bytes) << codec;
+    EXPECT_LT(max_bytes, trial.floats * (codec == std::string("bf16") ? 2.1 : 1.1)) << codec;
   }
 }
 
 // On a single node nothing is sent, so nothing is encoded.
-TEST_P(AverageCodec, Within_a_node_values_go_as_they_are) {
+TEST_P(AverageCodec, Values_are_not_compressed_within_a_node) {
   Trial trial = codec_trial(GetParam(), "none", 3);
   trial.nodes = 1;
   trial.workers_per_node = 4;
   scattered_starts(trial);
-  const Result dense = run(trial);
+  const Result uncompressed = run(trial);
   trial.options.codec = "quantise(4)";
-  EXPECT_EQ(run(trial).values, dense.values);
+  EXPECT_EQ(run(trial).values, uncompressed.values);
 }
 
 TEST_P(AverageCodec, The_same_seed_gives_the_same_bits) {
@@ -222,7 +226,7 @@ TEST(AverageCodecs, An_encoded_answer_that_is_added_twice_moves_the_mean) {
   EXPECT_GT(caught, 15);
 }
 
-TEST(AverageCodecs, Rules_refuse_codecs_that_do_not_bring_replicas_together) {
+TEST(AverageCodecs, Schemes_reject_codecs_under_which_replicas_do_not_converge) {
   for (const char* rule : kRules) EXPECT_THROW(run(codec_trial(rule, "sign", 1)), Error) << rule;
   for (const char* codec : {"quantise(2)", "topk(0.5)", "lowrank(4)"}) {
     EXPECT_THROW(run(codec_trial("groups(3)", codec, 1)), Error) << codec;

@@ -41,7 +41,7 @@ TEST(AverageConsensus, Every_round_is_one_multiplication_by_a_doubly_stochastic_
     Vectors x = in_double(starts);
     for (const auto& [round, records] : watch.rounds()) {
       ASSERT_EQ(records.size(), trial.workers()) << seed;
-      watch.used(round);
+      watch.used(round);  // checks that both ends of each edge agree
       for (const auto& [w, record] : records) {
         double sum = record.row.own;
         for (const double of : record.row.of) sum += of;
@@ -62,8 +62,8 @@ TEST(AverageConsensus, Every_round_is_one_multiplication_by_a_doubly_stochastic_
   }
 }
 
-// V(k + 1) <= rho^2 V(k) in every round.
-TEST(AverageConsensus, Replicas_come_together_as_fast_as_the_graph_promises) {
+// Every round multiplies the spread by at most rho^2, where rho is the graph's contraction factor.
+TEST(AverageConsensus, The_spread_shrinks_at_the_rate_that_the_graph_guarantees) {
   for (uint64_t seed = 1; seed <= 200; ++seed) {
     Trial trial = consensus_trial(seed);
     RoundsWatch watch(trial);
@@ -81,11 +81,11 @@ TEST(AverageConsensus, Replicas_come_together_as_fast_as_the_graph_promises) {
 }
 
 // The final distances of the replicas from each other, and from the mean of their initial values.
-struct End {
-  double spread = 0, off = 0;
+struct FinalDistances {
+  double spread = 0, error = 0;
 };
 
-End end_of(uint64_t seed, AverageSabotage sabotage) {
+FinalDistances final_distances_of(uint64_t seed, AverageSabotage sabotage) {
   Trial trial = consensus_trial(seed);
   trial.nodes = 6;
   trial.workers_per_node = 1;
@@ -99,27 +99,27 @@ End end_of(uint64_t seed, AverageSabotage sabotage) {
   return {result.furthest_from(first), result.furthest_from(wanted)};
 }
 
-TEST(AverageConsensus, All_come_to_the_mean_of_the_starts) {
+TEST(AverageConsensus, All_replicas_converge_to_the_mean_of_their_initial_values) {
   for (uint64_t seed = 1; seed <= 100; ++seed) {
-    const End end = end_of(seed, AverageSabotage::none);
-    EXPECT_LT(end.spread, 1e-3) << seed;
-    EXPECT_LT(end.off, 1e-3) << seed;
+    const FinalDistances distances = final_distances_of(seed, AverageSabotage::none);
+    EXPECT_LT(distances.spread, 1e-3) << seed;
+    EXPECT_LT(distances.error, 1e-3) << seed;
   }
 }
 
 // Workers that only mix with their fastest neighbour also agree, but on another value. A test of
 // the spread alone would not notice.
 TEST(AverageConsensus, Mixing_with_the_fastest_only_is_caught_by_the_mean_and_not_by_the_spread) {
-  int off = 0;
+  int wrong_means = 0;
   for (uint64_t seed = 1; seed <= 100; ++seed) {
-    const End end = end_of(seed, AverageSabotage::fastest_only);
-    EXPECT_LT(end.spread, 1e-3) << seed;
-    off += end.off > 1;
+    const FinalDistances distances = final_distances_of(seed, AverageSabotage::fastest_only);
+    EXPECT_LT(distances.spread, 1e-3) << seed;
+    wrong_means += distances.error > 1;
   }
-  EXPECT_EQ(off, 100);
+  EXPECT_EQ(wrong_means, 100);
 }
 
-TEST(AverageConsensus, Ten_thousand_mixes_keep_the_mean) {
+TEST(AverageConsensus, The_mean_is_preserved_over_ten_thousand_mixes) {
   Trial trial = consensus_trial(2);
   trial.nodes = 5;
   trial.workers_per_node = 2;
@@ -137,27 +137,26 @@ TEST(AverageConsensus, Ten_thousand_mixes_keep_the_mean) {
   }
 }
 
-// Neighbours are never more than one round apart.
-TEST(AverageConsensus, A_slow_worker_holds_up_nobody_by_more_than_its_distance) {
+TEST(AverageConsensus, Neighbours_are_at_most_one_round_apart_even_with_a_slow_worker) {
   Trial trial = consensus_trial(1);
   trial.nodes = 8;
   trial.workers_per_node = 1;
   trial.options.topology = "ring";
   trial.time = [](WorkerId w, uint32_t) { return milliseconds(w.value == 0 ? 20 : 1); };
   RoundsWatch watch(trial);
-  uint32_t most = 0;
+  uint32_t largest_gap = 0;
   watch.on_event = [&](const auto& nodes) {
     for (uint32_t w = 0; w < 8; ++w) {
       const uint32_t round = nodes[w]->round(WorkerId{w}), next = (w + 1) % 8;
       const uint32_t other = nodes[next]->round(WorkerId{next});
-      most = std::max(most, std::max(round, other) - std::min(round, other));
+      largest_gap = std::max(largest_gap, std::max(round, other) - std::min(round, other));
     }
   };
   ASSERT_TRUE(run(trial).outcome.finished);
-  EXPECT_EQ(most, 1u);
+  EXPECT_EQ(largest_gap, 1u);
 }
 
-TEST(AverageConsensus, One_worker_alone_is_plain_descent) {
+TEST(AverageConsensus, A_single_worker_performs_plain_gradient_descent) {
   for (const char* rule : {"consensus", "backup_workers"}) {
     Trial trial = consensus_trial(4);
     trial.nodes = trial.workers_per_node = 1;
@@ -195,7 +194,7 @@ TEST(AverageConsensus, The_same_seed_gives_the_same_bits) {
   EXPECT_EQ(one.values, two.values);
 }
 
-TEST(AverageConsensus, Edges_of_one_direction_are_refused_with_what_would_be_right) {
+TEST(AverageConsensus, A_directed_topology_is_rejected) {
   Trial trial = consensus_trial(3);
   trial.options.topology = "exponential";
   EXPECT_THROW(run(trial), Error);

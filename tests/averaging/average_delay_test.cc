@@ -20,23 +20,23 @@ Trial slow_trial(const std::string& rule, const std::string& delay, uint64_t see
   trial.options.delay = parse_delay(delay);
   trial.nodes = kWorkers;
   trial.time = [seed](WorkerId w, uint32_t step) {
-    const auto even = 900 + static_cast<int64_t>(mix(seed, w.value, step) % 200);
-    return microseconds(w.value == kSlow ? 10 * even : even);
+    const auto normal_us = 900 + static_cast<int64_t>(mix(seed, w.value, step) % 200);
+    return microseconds(w.value == kSlow ? 10 * normal_us : normal_us);
   };
   trial.steps_of = [](WorkerId w) { return w.value == kSlow ? 60u : 600u; };
   return trial;
 }
 
-// Worker w's loss is curve(w) / 2 * |x - 1|^2. All have the same optimum, so only a worker's own
-// steps can keep it away from there.
-double curve_of(WorkerId w) { return w.value == kSlow ? 1.5 : 0.1; }
+// Worker w's loss is curvature_of(w) / 2 * |x - 1|^2. All losses have the same optimum, so the
+// workers do not pull each other away from it.
+double curvature_of(WorkerId w) { return w.value == kSlow ? 1.5 : 0.1; }
 
 double error_on_a_quadratic(Trial trial) {
   trial.floats = 4;
   trial.change = [](WorkerId w, uint32_t step, std::span<float> x) {
     for (size_t i = 0; i < x.size(); ++i) {
       if (step == 0) x[i] += static_cast<float>(i) + 3;
-      x[i] -= static_cast<float>(curve_of(w)) * (x[i] - 1);
+      x[i] -= static_cast<float>(curvature_of(w)) * (x[i] - 1);
     }
   };
   const Result result = run(trial);
@@ -49,8 +49,9 @@ double error_on_a_quadratic(Trial trial) {
   return worst;
 }
 
-// Points, each with a probability to be of the first class, from one model for all. So all workers'
-// mean logistic losses have the same optimum, from which errors are measured.
+// One worker's data for logistic regression. The label of a point is the probability that the model
+// optimum() gives it. The losses of all workers therefore have that same optimum, from which errors
+// are measured.
 class Points {
  public:
   static constexpr size_t kCount = 100, kSize = 6;
@@ -64,17 +65,17 @@ class Points {
   static double optimum(size_t i) { return i % 2 ? 0.3 : -0.2; }
 
   void step(double rate, std::span<float> w) const {
-    std::array<double, kSize> slope{};
+    std::array<double, kSize> gradient{};
     for (const auto& x : x_) {
       double margin = 0, wanted = 0;
       for (size_t i = 0; i < kSize; ++i) {
         margin += x[i] * w[i];
         wanted += x[i] * optimum(i);
       }
-      const double wrong = 1 / (1 + std::exp(-margin)) - 1 / (1 + std::exp(-wanted));
-      for (size_t i = 0; i < kSize; ++i) slope[i] += wrong * x[i] / kCount;
+      const double residual = 1 / (1 + std::exp(-margin)) - 1 / (1 + std::exp(-wanted));
+      for (size_t i = 0; i < kSize; ++i) gradient[i] += residual * x[i] / kCount;
     }
-    for (size_t i = 0; i < kSize; ++i) w[i] -= static_cast<float>(rate * slope[i]);
+    for (size_t i = 0; i < kSize; ++i) w[i] -= static_cast<float>(rate * gradient[i]);
   }
 
  private:
@@ -97,7 +98,7 @@ double error_of_logistic_regression(Trial trial, double rate) {
   return error;
 }
 
-TEST(AverageDelay, On_a_quadratic_full_steps_diverge_where_steps_by_their_delay_converge) {
+TEST(AverageDelay, On_a_quadratic_full_steps_diverge_and_delay_weighted_steps_converge) {
   for (uint64_t seed = 1; seed <= 10; ++seed) {
     EXPECT_GT(error_on_a_quadratic(slow_trial("gossip", "fixed", seed)), 1e3) << seed;
     EXPECT_LT(error_on_a_quadratic(slow_trial("gossip", "adaptive", seed)), 1e-5) << seed;
@@ -105,7 +106,7 @@ TEST(AverageDelay, On_a_quadratic_full_steps_diverge_where_steps_by_their_delay_
   }
 }
 
-TEST(AverageDelay, On_logistic_regression_full_steps_stall_where_steps_by_their_delay_converge) {
+TEST(AverageDelay, On_logistic_regression_full_steps_stall_and_delay_weighted_steps_converge) {
   for (uint64_t seed = 1; seed <= 10; ++seed) {
     const auto error = [&](const char* delay, double rate) {
       return error_of_logistic_regression(slow_trial("gossip", delay, seed), rate);
@@ -117,14 +118,14 @@ TEST(AverageDelay, On_logistic_regression_full_steps_stall_where_steps_by_their_
   }
 }
 
-// A slow worker's share of x and of the mass grows, so its steps automatically count less.
-TEST(AverageDelay, Push_sum_weighs_a_slow_worker_by_its_mass) {
+// A slow worker accumulates mass, which scales its steps down without a delay rule.
+TEST(AverageDelay, Push_sum_converges_with_full_steps_despite_a_slow_worker) {
   for (uint64_t seed = 1; seed <= 10; ++seed) {
     EXPECT_LT(error_on_a_quadratic(slow_trial("pushsum(1000)", "fixed", seed)), 1e-5) << seed;
   }
 }
 
-TEST(AverageDelay, A_step_says_how_many_changes_it_has_missed) {
+TEST(AverageDelay, The_reported_delay_of_a_step_counts_the_changes_that_it_has_missed) {
   for (const char* rule : {"gossip", "pushsum(1000)", "groups(2)"}) {
     Trial trial = slow_trial(rule, "fixed", 1);
     const Result result = run(trial);

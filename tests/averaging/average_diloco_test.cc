@@ -32,7 +32,7 @@ void step_towards_own_minimum(WorkerId w, std::span<T> x) {
     x[i] -= 0.1f * (x[i] - static_cast<T>(mix(w.value, i) % 10));
 }
 
-void descend_in(Trial& trial) {
+void use_quadratic_loss(Trial& trial) {
   trial.change = [](WorkerId w, uint32_t, std::span<float> x) { step_towards_own_minimum(w, x); };
 }
 
@@ -58,7 +58,7 @@ class SharedModels {
   std::map<uint32_t, std::vector<float>> by_round_;
 };
 
-TEST(AverageDiloco, All_nodes_have_the_same_shared_model_whatever_the_work_speeds_and_links) {
+TEST(AverageDiloco, All_nodes_agree_on_the_shared_model_despite_uneven_work_and_faults) {
   uint64_t rounds = 0, too_late = 0;
   for (uint64_t seed = 1; seed <= 210; ++seed) {
     Random random(seed);
@@ -87,7 +87,7 @@ TEST(AverageDiloco, All_nodes_have_the_same_shared_model_whatever_the_work_speed
       faults.faults_per_node = 6;
       trial.faults = sim::swizzle(seed, faults);
     }
-    descend_in(trial);
+    use_quadratic_loss(trial);
     const SharedModels shared(trial);
     Result result = run(trial);
     ASSERT_TRUE(result.outcome.finished) << seed << " " << result.outcome.stuck_reason;
@@ -100,7 +100,7 @@ TEST(AverageDiloco, All_nodes_have_the_same_shared_model_whatever_the_work_speed
 }
 
 // DiLoCo as in the paper, with a weight for each worker.
-std::vector<double> plain_diloco(const Trial& trial, const std::vector<double>& weights) {
+std::vector<double> reference_diloco(const Trial& trial, const std::vector<double>& weights) {
   const AverageOptions& options = trial.options;
   std::vector<double> shared(trial.floats), momentum(trial.floats);
   for (uint32_t round = 0; round < trial.passes; ++round) {
@@ -121,7 +121,7 @@ std::vector<double> plain_diloco(const Trial& trial, const std::vector<double>& 
 }
 
 // A pass is one round, so that no step overlaps with an exchange.
-TEST(AverageDiloco, Without_a_codec_it_is_the_algorithm_of_the_paper_with_either_weights) {
+TEST(AverageDiloco, Without_a_codec_the_result_matches_the_paper_under_both_weightings) {
   const std::vector<double> equal(4, 0.25), by_examples{0.1, 0.2, 0.3, 0.4};
   for (const bool equal_weights : {false, true}) {
     for (const bool has_tiny_chunks : {false, true}) {
@@ -132,25 +132,27 @@ TEST(AverageDiloco, Without_a_codec_it_is_the_algorithm_of_the_paper_with_either
       trial.passes = 6;
       trial.steps = 8;
       trial.examples_of = [](WorkerId w) { return w.value + 1; };
-      descend_in(trial);
+      use_quadratic_loss(trial);
       const Result result = run(trial);
       ASSERT_TRUE(result.outcome.finished) << result.outcome.stuck_reason;
-      EXPECT_LT(result.furthest_from(plain_diloco(trial, equal_weights ? equal : by_examples)),
+      EXPECT_LT(result.furthest_from(reference_diloco(trial, equal_weights ? equal : by_examples)),
                 1e-4);
-      EXPECT_GT(result.furthest_from(plain_diloco(trial, equal_weights ? by_examples : equal)),
+      EXPECT_GT(result.furthest_from(reference_diloco(trial, equal_weights ? by_examples : equal)),
                 0.1);
     }
   }
 }
 
-// The largest differences from the mean of all that the workers have added.
-struct Missing {
+// The largest deviations from the expected model, which is the sum of all updates divided by the
+// number of workers.
+struct UpdateErrors {
   double in_shared_model = 0;
-  double anywhere = 0;  // in the mean of the replicas plus the residuals of the chunks' owners
+  double with_residuals =
+      0;  // in the mean of the replicas plus the residuals of the chunks' owners
 };
 
 // The workers add numbers only in the first rounds, each of which overlaps with some steps.
-Missing missing_with(const char* codec, AverageSabotage sabotage) {
+UpdateErrors update_errors_with(const char* codec, AverageSabotage sabotage) {
   constexpr size_t kChunk = 300;  // one for each node
   Trial trial = diloco_trial("diloco(6)", codec);
   trial.options.outer_rate = 1;
@@ -160,43 +162,43 @@ Missing missing_with(const char* codec, AverageSabotage sabotage) {
   trial.floats = 700;
   trial.steps = 1200;
   trial.network.latency = microseconds(1200);
-  std::vector<double> wanted(trial.floats);
+  std::vector<double> expected(trial.floats);
   trial.change = [&](WorkerId w, uint32_t step, std::span<float> x) {
     for (size_t i = 0; i < x.size() && step < 30; ++i) {
       const auto added = static_cast<float>(mix(w.value, step, i) % 21) - 10;
       x[i] += added;
-      wanted[i] += added / trial.workers();
+      expected[i] += added / trial.workers();
     }
   };
   const SharedModels shared(trial);
   Result result = run(trial);
   EXPECT_TRUE(result.outcome.finished) << codec;
-  Missing missing;
-  for (size_t i = 0; i < wanted.size(); ++i) {
+  UpdateErrors errors;
+  for (size_t i = 0; i < expected.size(); ++i) {
     const std::vector<float>& residual = result.checkpoints[i / kChunk].vectors["residual"];
     const double kept = result.mean(i) + (residual.empty() ? 0 : residual[i % kChunk]);
-    missing.anywhere = std::max(missing.anywhere, std::abs(kept - wanted[i]));
-    missing.in_shared_model =
-        std::max(missing.in_shared_model, std::abs(shared.last()[i] - wanted[i]));
+    errors.with_residuals = std::max(errors.with_residuals, std::abs(kept - expected[i]));
+    errors.in_shared_model =
+        std::max(errors.in_shared_model, std::abs(shared.last()[i] - expected[i]));
   }
-  return missing;
+  return errors;
 }
 
 TEST(AverageDiloco, Nothing_is_lost_by_compression_or_by_steps_during_a_round) {
   for (const std::string codec : kDilocoCodecs) {
-    const Missing missing = missing_with(codec.c_str(), AverageSabotage::none);
-    EXPECT_LT(missing.anywhere, 1e-3) << codec;
-    // These two need more than the 200 rounds of this run to deliver the rest.
+    const UpdateErrors errors = update_errors_with(codec.c_str(), AverageSabotage::none);
+    EXPECT_LT(errors.with_residuals, 1e-3) << codec;
+    // These two codecs need more than the 200 rounds of this run to transmit their residuals.
     if (codec == "sign" || codec == "quantise(2)") continue;
-    EXPECT_LT(missing.in_shared_model, 1e-2) << codec;
+    EXPECT_LT(errors.in_shared_model, 1e-2) << codec;
   }
-  EXPECT_GT(missing_with("quantise(4)", AverageSabotage::drops_progress).anywhere, 10);
+  EXPECT_GT(update_errors_with("quantise(4)", AverageSabotage::drops_progress).with_residuals, 10);
 }
 
-// When worker 0 has taken its 300 steps of a millisecond, in milliseconds.
-double end_of_worker_0(Trial trial) {
+// Returns the time, in milliseconds, at which worker 0 finishes its 300 steps of 1 ms each.
+double finish_time_of_worker_0(Trial trial) {
   if (!trial.steps_of) trial.steps = 300;
-  descend_in(trial);
+  use_quadratic_loss(trial);
   const Result result = run(trial);
   EXPECT_TRUE(result.outcome.finished) << result.outcome.stuck_reason;
   return 1e3 * (result.step_ends[0].back() - Instant{}).seconds();
@@ -209,14 +211,14 @@ TEST(AverageDiloco, A_slow_or_stalled_worker_delays_nobody) {
       trial.time = [=](WorkerId w, uint32_t) {
         return milliseconds(w.value == 2 ? step_of_worker_2 : 1);
       };
-      const double end = end_of_worker_0(trial);
+      const double end = finish_time_of_worker_0(trial);
       EXPECT_TRUE(rule == std::string("outer(30)") ? end > 1000 : end < 305) << rule << " " << end;
     }
   }
 }
 
-// Worker w adds 1 to value w in each step, and worker 1 takes a quarter of the steps.
-TEST(AverageDiloco, The_change_of_a_slow_worker_counts_by_its_examples) {
+// Worker w adds 1 to value w in each step. Worker 1 takes a quarter as many steps as worker 0.
+TEST(AverageDiloco, The_change_of_a_slow_worker_is_weighted_by_its_number_of_examples) {
   Trial trial = diloco_trial("diloco(40)", "none");
   trial.options.outer_rate = 1;
   trial.options.outer_momentum = 0;
@@ -230,14 +232,14 @@ TEST(AverageDiloco, The_change_of_a_slow_worker_counts_by_its_examples) {
 }
 
 // A round sends 10 KB in each direction, which takes as long as 20 steps.
-TEST(AverageDiloco, A_thin_link_is_hidden_behind_the_steps) {
+TEST(AverageDiloco, Transfers_over_a_slow_link_overlap_with_the_steps) {
   for (const char* rule : {"diloco(30)", "outer(30)"}) {
     Trial trial = diloco_trial(rule, "quantise(4)");
     trial.nodes = 2;
     trial.floats = 20'000;
     trial.options.chunking.values = 1024;
     trial.network.link_bytes_per_second = 0.5e6;
-    const double end = end_of_worker_0(trial);
+    const double end = finish_time_of_worker_0(trial);
     EXPECT_TRUE(rule == std::string("outer(30)") ? end > 450 : end < 305) << rule << " " << end;
   }
 }
@@ -250,14 +252,14 @@ TEST(AverageDiloco, A_run_that_resumes_from_a_checkpoint_ends_with_the_same_bits
   trial.steps = 19;
   trial.time = [](WorkerId, uint32_t) { return milliseconds(10); };
   trial.examples_of = [](WorkerId w) { return w.value + 1; };
-  descend_in(trial);
+  use_quadratic_loss(trial);
   Trial uninterrupted = trial;
   uninterrupted.passes = 2;
-  const auto wanted = run(uninterrupted).values;
+  const auto expected = run(uninterrupted).values;
   trial.resumes_from = run(trial).checkpoints;
-  EXPECT_EQ(run(trial).values, wanted);
+  EXPECT_EQ(run(trial).values, expected);
   trial.resumes_state = false;
-  EXPECT_NE(run(trial).values, wanted);
+  EXPECT_NE(run(trial).values, expected);
 }
 
 }  // namespace

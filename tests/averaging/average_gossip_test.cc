@@ -24,12 +24,12 @@ Trial gossip_trial(uint64_t seed, uint32_t nodes, const std::string& topology) {
   return trial;
 }
 
-void set_bridge(Trial& trial) {
+void use_bridged_cliques(Trial& trial) {
   trial.options.topology = "file(cliques)";
   trial.options.edges = cliques_with_a_bridge(trial.workers() / 2);
 }
 
-Trial troubled_gossip_trial(uint64_t seed) {
+Trial gossip_trial_with_faults(uint64_t seed) {
   Random random(seed);
   const char* topologies[] = {"", "ring", "star", "tree", "torus", "one-peer", "expander(3)"};
   Trial trial = gossip_trial(seed, 1 + static_cast<uint32_t>(random.below(7)),
@@ -51,10 +51,10 @@ Trial troubled_gossip_trial(uint64_t seed) {
   return trial;
 }
 
-TEST(AverageGossip, The_mean_stays_whatever_is_busy_lost_doubled_or_idle) {
+TEST(AverageGossip, The_mean_is_preserved_despite_idle_workers_and_lost_or_repeated_messages) {
   std::map<std::string, uint64_t> reasons;
   for (uint64_t seed = 1; seed <= 400; ++seed) {
-    Trial trial = troubled_gossip_trial(seed);
+    Trial trial = gossip_trial_with_faults(seed);
     Result result;
     ASSERT_LT(drift_of_the_mean(trial, &result), 1e-5)
         << "seed " << seed << " " << result.outcome.stuck_reason;
@@ -64,7 +64,7 @@ TEST(AverageGossip, The_mean_stays_whatever_is_busy_lost_doubled_or_idle) {
   for (const auto& [reason, times] : reasons) EXPECT_GT(times, 300u) << reason;
 }
 
-TEST(AverageGossip, The_mean_stays_over_ten_thousand_exchanges) {
+TEST(AverageGossip, The_mean_is_preserved_over_ten_thousand_exchanges) {
   Trial trial = gossip_trial(7, 16, "");
   trial.steps = 1500;
   Result result;
@@ -85,25 +85,25 @@ TEST(AverageGossip, An_answer_that_is_added_twice_moves_the_mean) {
   EXPECT_GT(caught, 15);
 }
 
-TEST(AverageGossip, A_question_that_was_lost_after_it_had_crossed_another_counts_on_both_sides) {
+TEST(AverageGossip, Crossing_proposals_are_applied_on_both_sides_even_if_one_must_be_resent) {
   TwoByHand job("gossip");
-  const auto lost = job.step(0, 8), asked = job.step(1, 4);
+  const auto lost = job.step(0, 8), proposal = job.step(1, 4);
   ASSERT_EQ(lost[0].kind, Kind::propose);
-  job.deliver(asked[0]);
+  job.deliver(proposal[0]);
   EXPECT_EQ(job.value(0), 6);
   EXPECT_EQ(job.value(1), 4);
-  const auto again = job.up_again(0);
-  ASSERT_EQ(again.size(), 1u);
-  EXPECT_EQ(again[0].kind, Kind::propose);
-  job.deliver(again[0]);
+  const auto resent = job.up_again(0);
+  ASSERT_EQ(resent.size(), 1u);
+  EXPECT_EQ(resent[0].kind, Kind::propose);
+  job.deliver(resent[0]);
   EXPECT_EQ(job.value(1), 6);
-  // The old question comes too late, wherever it was.
+  // If the lost proposal arrives after all, it changes nothing.
   for (const auto& send : job.deliver(lost[0])) job.deliver(send);
   EXPECT_EQ(job.value(0), 6);
   EXPECT_EQ(job.value(1), 6);
 }
 
-TEST(AverageGossip, After_an_exchange_nobody_keeps_the_values_that_it_sent) {
+TEST(AverageGossip, Nothing_is_resent_after_a_completed_exchange) {
   TwoByHand job("gossip");
   const auto answer = job.deliver(job.step(0, 8)[0]);
   for (const auto& send : job.deliver(answer[0])) job.deliver(send);
@@ -111,25 +111,25 @@ TEST(AverageGossip, After_an_exchange_nobody_keeps_the_values_that_it_sent) {
   EXPECT_TRUE(job.up_again(1).empty());
 }
 
-// Node 1 has answered. It asks a question itself before it knows that its answer was lost.
-TEST(AverageGossip, A_question_from_one_who_had_answered_is_not_taken_for_one_that_crossed) {
+// Node 1 answers a proposal, and then makes its own before it knows that its answer was lost.
+TEST(AverageGossip, A_proposal_sent_after_a_lost_answer_is_not_mistaken_for_that_answer) {
   TwoByHand job("gossip");
-  const auto asked = job.step(0, 8);
-  job.deliver(asked[0]);
+  const auto proposal = job.step(0, 8);
+  job.deliver(proposal[0]);
   EXPECT_EQ(job.value(1), 4);
-  const auto other = job.step(1, 2);
-  EXPECT_TRUE(job.deliver(other[0]).empty());
+  const auto later_proposal = job.step(1, 2);
+  EXPECT_TRUE(job.deliver(later_proposal[0]).empty());
   EXPECT_EQ(job.value(0), 8);
   job.deliver(job.up_again(1)[0]);
   EXPECT_EQ(job.value(0), 4);
   EXPECT_EQ(job.value(1), 6);
 }
 
-TEST(AverageGossip, Without_gradients_all_come_to_the_mean_of_the_starts) {
+TEST(AverageGossip, Without_gradients_all_replicas_converge_to_the_initial_mean) {
   for (const std::string topology : {"", "ring", "star", "torus", "exponential", "cliques"}) {
     for (uint64_t seed = 1; seed <= 5; ++seed) {
       Trial trial = gossip_trial(seed, 8, topology);
-      if (topology == "cliques") set_bridge(trial);
+      if (topology == "cliques") use_bridged_cliques(trial);
       trial.steps = 600;
       trial.has_tiny_chunks = seed == 5;
       EXPECT_LT(consensus_of(trial).error, 1e-3) << topology << " " << seed;
@@ -137,7 +137,7 @@ TEST(AverageGossip, Without_gradients_all_come_to_the_mean_of_the_starts) {
   }
 }
 
-TEST(AverageGossip, One_sided_averages_agree_with_each_other_on_something_else) {
+TEST(AverageGossip, One_sided_averaging_makes_the_replicas_agree_on_a_wrong_value) {
   for (uint64_t seed = 1; seed <= 10; ++seed) {
     Trial trial = gossip_trial(seed, 8, "");
     trial.steps = 600;
@@ -148,8 +148,8 @@ TEST(AverageGossip, One_sided_averages_agree_with_each_other_on_something_else) 
   }
 }
 
-// Messages take as long as steps, so that questions cross all the time.
-Trial crowded_trial(uint64_t seed, uint32_t nodes, const std::string& topology) {
+// Messages take as long as steps, so that proposals often cross.
+Trial contended_trial(uint64_t seed, uint32_t nodes, const std::string& topology) {
   Trial trial = gossip_trial(seed, nodes, topology);
   trial.floats = 1;
   trial.network.latency = milliseconds(1);
@@ -157,37 +157,37 @@ Trial crowded_trial(uint64_t seed, uint32_t nodes, const std::string& topology) 
     return microseconds(500 + static_cast<int64_t>(mix(seed, w.value, step) % 1000));
   };
   trial.steps = nodes > 16 ? 1000 : 3000;
-  // Twice as long as the steps take.
+  // The deadline is twice the time that the steps take.
   trial.deadline = Instant{milliseconds(2 * trial.steps).ns};
-  if (topology == "cliques") set_bridge(trial);
+  if (topology == "cliques") use_bridged_cliques(trial);
   return trial;
 }
 
-constexpr std::pair<const char*, uint32_t> kCrowds[] = {
+constexpr std::pair<const char*, uint32_t> kContendedTopologies[] = {
     {"ring", 5}, {"ring", 7}, {"star", 9}, {"complete", 8}, {"complete", 32}, {"cliques", 10}};
 
-TEST(AverageGossip, Nobody_gets_stuck_on_any_graph) {
+TEST(AverageGossip, No_topology_leads_to_a_deadlock) {
   uint64_t exchanges = 0;
-  for (const auto& [topology, nodes] : kCrowds) {
+  for (const auto& [topology, nodes] : kContendedTopologies) {
     for (uint64_t seed = 1; seed <= 5; ++seed) {
-      const Result result = run(crowded_trial(seed, nodes, topology));
+      const Result result = run(contended_trial(seed, nodes, topology));
       ASSERT_TRUE(result.outcome.finished)
           << topology << " " << nodes << " " << result.outcome.stuck_reason;
-      uint64_t here = 0;
+      uint64_t completed = 0;
       for (const auto& [reason, times] : result.reasons) {
-        if (reason != "the partner was busy: another is asked") here += times;
+        if (reason != "the partner was busy: another is asked") completed += times;
       }
-      EXPECT_GT(here, nodes * 110u) << topology << " " << nodes;
-      exchanges += here;
+      EXPECT_GT(completed, nodes * 110u) << topology << " " << nodes;
+      exchanges += completed;
     }
   }
   EXPECT_GT(exchanges, 100'000u);
 }
 
-TEST(AverageGossip, Nobody_gets_stuck_in_the_middle_of_an_exchange) {
+TEST(AverageGossip, Exchanges_of_several_chunks_do_not_deadlock) {
   uint64_t seed = 0;
-  for (const auto& [topology, nodes] : kCrowds) {
-    Trial trial = crowded_trial(++seed, nodes, topology);
+  for (const auto& [topology, nodes] : kContendedTopologies) {
+    Trial trial = contended_trial(++seed, nodes, topology);
     trial.floats = 9;
     trial.has_tiny_chunks = true;
     trial.steps = 300;
@@ -198,11 +198,12 @@ TEST(AverageGossip, Nobody_gets_stuck_in_the_middle_of_an_exchange) {
   }
 }
 
-TEST(AverageGossip, Those_who_keep_others_waiting_get_stuck) {
-  for (const auto& [topology, nodes] : {kCrowds[3], kCrowds[4], kCrowds[5]}) {
+TEST(AverageGossip, Holding_proposals_instead_of_declining_them_leads_to_deadlocks) {
+  for (const auto& [topology, nodes] :
+       {kContendedTopologies[3], kContendedTopologies[4], kContendedTopologies[5]}) {
     int stuck = 0;
     for (uint64_t seed = 1; seed <= 5; ++seed) {
-      Trial trial = crowded_trial(seed, nodes, topology);
+      Trial trial = contended_trial(seed, nodes, topology);
       trial.options.sabotage = Sabotage::hold_and_wait;
       stuck += !run(trial).outcome.finished;
     }
@@ -215,8 +216,8 @@ double throughput(uint32_t n, int slow) {
   Trial trial = gossip_trial(3, 16, "");
   trial.floats = 10'000;
   trial.time = [slow](WorkerId w, uint32_t step) {
-    const auto own = static_cast<int64_t>(900 + mix(w.value, step) % 200);
-    return microseconds(w.value == 15 ? own * slow : own);
+    const auto duration = static_cast<int64_t>(900 + mix(w.value, step) % 200);
+    return microseconds(w.value == 15 ? duration * slow : duration);
   };
   trial.steps_of = [slow](WorkerId w) {
     return static_cast<uint32_t>(w.value == 15 && slow > 1 ? 100 : 1000);
@@ -240,7 +241,7 @@ TEST(AverageGossip, One_slow_worker_of_sixteen_costs_the_others_nothing) {
   EXPECT_GT(all, 0.9);
 }
 
-TEST(AverageGossip, A_pair_sends_each_others_values_once_for_a_mix) {
+TEST(AverageGossip, Each_partner_sends_its_values_once_per_exchange) {
   Trial trial = gossip_trial(2, 2, "");
   trial.floats = 20'000;
   trial.steps = 50;
@@ -250,13 +251,13 @@ TEST(AverageGossip, A_pair_sends_each_others_values_once_for_a_mix) {
     return reasons.contains(reason) ? static_cast<double>(reasons.at(reason)) : 0.0;
   };
   const double mixes = times("the partner was free") + times("two asked each other") / 2;
-  const double of_the_mean = 2;
-  const double wanted = (2 * mixes + of_the_mean) * trial.floats * sizeof(float);
+  const double sends_for_final_mean = 2;
+  const double expected = (2 * mixes + sends_for_final_mean) * trial.floats * sizeof(float);
   EXPECT_GT(mixes, 30);
-  EXPECT_NEAR(static_cast<double>(result.bytes_sent), wanted, 0.01 * wanted);
+  EXPECT_NEAR(static_cast<double>(result.bytes_sent), expected, 0.01 * expected);
 }
 
-TEST(AverageGossip, One_worker_alone_does_plain_descent) {
+TEST(AverageGossip, A_single_worker_does_plain_gradient_descent) {
   Trial trial = gossip_trial(1, 1, "");
   trial.floats = 1;
   trial.steps = 40;
@@ -271,8 +272,8 @@ TEST(AverageGossip, One_worker_alone_does_plain_descent) {
   EXPECT_FLOAT_EQ(result.values[0][0], plain);
 }
 
-// Quadratics with different optima, at equal speeds: all get near the mean of the optima.
-TEST(AverageGossip, Workers_of_equal_speed_find_the_optimum_of_all_of_them) {
+// Each worker has a quadratic loss with its own optimum. The joint optimum is the mean of these.
+TEST(AverageGossip, Workers_of_equal_speed_converge_to_the_joint_optimum) {
   Trial trial = gossip_trial(5, 8, "");
   trial.floats = 1;
   trial.steps = 2000;
@@ -299,7 +300,7 @@ TEST(AverageGossip, Staleness_is_counted_for_every_step) {
 
 TEST(AverageGossip, The_same_seed_gives_the_same_bits) {
   for (uint64_t seed = 1; seed <= 5; ++seed) {
-    Trial trial = troubled_gossip_trial(seed);
+    Trial trial = gossip_trial_with_faults(seed);
     scattered_starts(trial);
     trial.meddle = {};
     const Result one = run(trial), two = run(trial);

@@ -10,7 +10,7 @@
 namespace hemiola::averaging {
 namespace {
 
-// All sizes and speeds that matter, by seed.
+// The seed determines the number of workers, the size of the groups and the speeds of the workers.
 Trial groups_trial(uint64_t seed) {
   Trial trial;
   trial.seed = seed;
@@ -53,23 +53,23 @@ Trial plain_trial(const char* rule, uint32_t n) {
   return trial;
 }
 
-TEST(AverageGroups, The_mean_stays_whatever_workers_add_and_when) {
+TEST(AverageGroups, The_mean_is_preserved_under_random_updates_and_speeds) {
   std::map<std::string, uint64_t> reasons;
   uint64_t plans = 0, stale = 0;
   for (uint64_t seed = 1; seed <= 300; ++seed) {
     Trial trial = groups_trial(seed);
     trial.passes = 1 + seed % 3;
-    uint64_t most = 0, last = 0;
+    uint64_t newest_plan = 0, stale_in_run = 0;
     on_every_event(trial, [&](const GroupRounds& rounds) {
-      most = std::max<uint64_t>(most, rounds.plan(rounds.first()).number);
-      last = std::max(last, rounds.stale());
+      newest_plan = std::max<uint64_t>(newest_plan, rounds.plan(rounds.first()).number);
+      stale_in_run = std::max(stale_in_run, rounds.stale());
     });
     Result result;
     EXPECT_LT(drift_of_the_mean(trial, &result), 1e-5)
         << seed << " " << result.outcome.stuck_reason;
     for (const auto& [reason, times] : result.reasons) reasons[reason] += times;
-    plans += most;
-    stale += last;
+    plans += newest_plan;
+    stale += stale_in_run;
   }
   EXPECT_GT(plans, 50u);
   EXPECT_GT(stale, 20u);
@@ -80,7 +80,7 @@ TEST(AverageGroups, The_mean_stays_whatever_workers_add_and_when) {
   }
 }
 
-TEST(AverageGroups, Workers_with_unequal_work_lose_nothing_and_hold_nobody_up) {
+TEST(AverageGroups, Workers_with_unequal_work_finish_without_losing_updates) {
   std::map<std::string, uint64_t> reasons;
   for (uint64_t seed = 1; seed <= 300; ++seed) {
     Trial trial = groups_trial(seed);
@@ -96,7 +96,7 @@ TEST(AverageGroups, Workers_with_unequal_work_lose_nothing_and_hold_nobody_up) {
   EXPECT_GT(reasons["all were idle and another group asked"], 0u);
 }
 
-TEST(AverageGroups, Links_that_fail_and_messages_that_come_twice_change_nothing) {
+TEST(AverageGroups, The_mean_is_preserved_despite_failed_links_and_repeated_messages) {
   for (uint64_t seed = 1; seed <= 200; ++seed) {
     Trial trial = groups_trial(seed);
     trial.passes = 2;
@@ -110,8 +110,9 @@ TEST(AverageGroups, Links_that_fail_and_messages_that_come_twice_change_nothing)
   }
 }
 
-// Also if a step takes less time than a message, so that everybody only waits for messages.
-TEST(AverageGroups, Without_gradients_all_come_to_the_mean_of_what_they_started_with) {
+// For a quarter of the seeds a message takes longer than a step, so that the workers mostly wait
+// for messages.
+TEST(AverageGroups, Without_gradients_all_replicas_converge_to_the_initial_mean) {
   for (uint64_t seed = 1; seed <= 100; ++seed) {
     Trial trial = groups_trial(seed);
     trial.floats = 7;
@@ -127,14 +128,14 @@ TEST(AverageGroups, Without_gradients_all_come_to_the_mean_of_what_they_started_
 }
 
 // A group without work left takes part as long as others ask it to.
-TEST(AverageGroups, Idle_workers_come_to_the_mean_as_well) {
+TEST(AverageGroups, Idle_workers_also_converge_to_the_mean) {
   Trial trial = plain_trial("groups(3, 2)", 9);
   trial.steps_of = [](WorkerId w) { return w.value < 3 ? 1u : 200u; };
   EXPECT_LT(consensus_of(trial).error, 1e-3);
 }
 
 // Workers 0 and 2 are always ready at one time, 1 and 3 at another.
-TEST(AverageGroups, Two_halves_of_a_group_do_not_take_turns_for_ever) {
+TEST(AverageGroups, A_group_does_not_split_into_halves_that_never_average_with_each_other) {
   for (const uint32_t groups : {1u, 2u}) {
     Trial trial = plain_trial("groups(4, 2)", 4 * groups);
     trial.steps = 60;
@@ -163,7 +164,7 @@ struct TwoNodes {
     sets[n]->of(WorkerId{n}).rows()[0] += by;
     nodes[n].on(CallPosted{&calls[n]}, Instant{}, out);
   }
-  // Delivers all messages except those of `kind`, and what follows from them.
+  // Delivers all messages, including those sent in response, but holds back those of `kind`.
   void deliver_all_but(Kind kind) {
     std::vector<Outbox::Send> left;
     while (!out.sends.empty()) {
@@ -182,7 +183,7 @@ struct TwoNodes {
     out.sends = std::move(left);
   }
   float value(uint32_t n) const { return sets[n]->of(WorkerId{n}).values()[0]; }
-  float trains_on(uint32_t n) const { return sets[n]->of(WorkerId{n}).rows()[0]; }
+  float training_value(uint32_t n) const { return sets[n]->of(WorkerId{n}).rows()[0]; }
 
   std::unique_ptr<ReplicaSet> sets[2];
   NodeCore nodes[2] = {NodeCore(NodeId{0}), NodeCore(NodeId{1})};
@@ -190,7 +191,7 @@ struct TwoNodes {
   Outbox out;
 };
 
-TEST(AverageGroups, Deltas_are_added_when_they_arrive_but_nobody_continues_before_all_have_them) {
+TEST(AverageGroups, Deltas_are_added_on_arrival_but_workers_continue_only_when_all_have_them) {
   TwoNodes two("groups(2, 2)");
   two.step(0, 4);
   two.step(1, 8);
@@ -200,13 +201,13 @@ TEST(AverageGroups, Deltas_are_added_when_they_arrive_but_nobody_continues_befor
   two.deliver_all_but(Kind::done);
   ASSERT_EQ(two.out.sends.size(), 1u);
   EXPECT_EQ(two.value(1), 6);
-  EXPECT_EQ(two.trains_on(0), 4);
-  EXPECT_EQ(two.trains_on(1), 8);
+  EXPECT_EQ(two.training_value(0), 4);
+  EXPECT_EQ(two.training_value(1), 8);
   two.deliver_all_but(Kind::close);
-  EXPECT_EQ(two.trains_on(0), 6);
-  EXPECT_EQ(two.trains_on(1), 8);
+  EXPECT_EQ(two.training_value(0), 6);
+  EXPECT_EQ(two.training_value(1), 8);
   two.deliver_all_but(Kind::idle);
-  EXPECT_EQ(two.trains_on(1), 6);
+  EXPECT_EQ(two.training_value(1), 6);
 }
 
 TEST(AverageGroups, The_default_groups_work_for_any_small_number_of_workers) {
@@ -221,18 +222,18 @@ TEST(AverageGroups, The_default_groups_work_for_any_small_number_of_workers) {
 }
 
 // If a member was late, its values are newer than the mean that it receives.
-TEST(AverageGroups, A_model_sent_to_all_of_a_group_is_caught) {
-  uint32_t caught = 0, of = 0;
+TEST(AverageGroups, Overwriting_members_that_were_not_ready_moves_the_mean) {
+  uint32_t caught = 0, attempts = 0;
   for (uint64_t seed = 1; seed <= 80; ++seed) {
     Trial trial = groups_trial(seed);
     const AverageRule& rule = trial.options.rule;
     if (rule.enough >= first_plan(trial.workers(), rule.members).groups[0].size()) continue;
     trial.options.sabotage = AverageSabotage::model_to_all;
-    ++of;
+    ++attempts;
     caught += drift_of_the_mean(trial) > 1e-3;
   }
-  EXPECT_GT(of, 10u);
-  EXPECT_EQ(caught, of);
+  EXPECT_GT(attempts, 10u);
+  EXPECT_EQ(caught, attempts);
 }
 
 TEST(AverageGroups, The_same_seed_gives_the_same_bits) {
@@ -247,8 +248,8 @@ TEST(AverageGroups, The_same_seed_gives_the_same_bits) {
   }
 }
 
-// Each worker has a quadratic loss with its own minimum.
-void descend(Trial& trial) {
+// Each step descends a quadratic loss whose minimum depends on the worker and the step.
+void use_noisy_quadratic_loss(Trial& trial) {
   trial.change = [](WorkerId w, uint32_t step, std::span<float> x) {
     for (size_t i = 0; i < x.size(); ++i) {
       const auto target = static_cast<float>(mix(w.value, step, i) % 100);
@@ -257,7 +258,7 @@ void descend(Trial& trial) {
   };
 }
 
-TEST(AverageGroups, One_group_that_waits_for_all_is_the_exact_mean_of_all) {
+TEST(AverageGroups, A_single_group_that_waits_for_all_members_matches_allreduce) {
   std::vector<std::vector<float>> values;
   for (const char* rule : {"allreduce", "groups(6, 6)", "groups(99, 99)"}) {
     Trial trial = plain_trial(rule, 3);
@@ -265,7 +266,7 @@ TEST(AverageGroups, One_group_that_waits_for_all_is_the_exact_mean_of_all) {
     trial.time = [](WorkerId w, uint32_t step) {
       return microseconds(100 + static_cast<int64_t>(mix(w.value, step) % 3000));
     };
-    descend(trial);
+    use_noisy_quadratic_loss(trial);
     values.push_back(run(trial).values[4]);
   }
   for (size_t i = 0; i < values[0].size(); ++i) {
@@ -274,10 +275,10 @@ TEST(AverageGroups, One_group_that_waits_for_all_is_the_exact_mean_of_all) {
   }
 }
 
-TEST(AverageGroups, One_worker_descends_as_if_alone) {
+TEST(AverageGroups, A_single_worker_does_plain_gradient_descent) {
   for (const char* rule : {"groups(4, 3)", "groups(1)"}) {
     Trial trial = plain_trial(rule, 1);
-    descend(trial);
+    use_noisy_quadratic_loss(trial);
     std::vector<float> x(trial.floats);
     for (uint32_t step = 0; step < trial.steps; ++step) trial.change(WorkerId{0}, step, x);
     const auto values = run(trial).values[0];
@@ -285,13 +286,13 @@ TEST(AverageGroups, One_worker_descends_as_if_alone) {
   }
 }
 
-// Then a group's mean is its worker's values, and a trade moves both to the middle.
-TEST(AverageGroups, Groups_of_one_are_pairs_that_meet_in_the_middle) {
+// The mean of such a group is its worker's values, so a trade moves two workers to their mean.
+TEST(AverageGroups, Groups_of_one_worker_amount_to_pairwise_averaging) {
   Trial trial = plain_trial("groups(1)", 2);
   trial.steps = 1;
-  const auto wanted = mean_of(scattered_starts(trial));
+  const auto expected = mean_of(scattered_starts(trial));
   const Result result = run(trial);
-  EXPECT_LT(result.furthest_from(wanted), 1e-5);
+  EXPECT_LT(result.furthest_from(expected), 1e-5);
   EXPECT_EQ(result.reasons.at("another group was free to trade"), 1u);
 
   Trial many = groups_trial(4);
@@ -302,40 +303,42 @@ TEST(AverageGroups, Groups_of_one_are_pairs_that_meet_in_the_middle) {
   EXPECT_LT(consensus_of(many).error, 1e-3);
 }
 
-// A trade counts members: a group of three weighs more than one of two.
+// Five workers form groups of three and two, so an unweighted trade would miss the mean.
 TEST(AverageGroups, Trades_are_weighted_by_the_sizes_of_groups) {
   Trial trial = plain_trial("groups(3, 3)", 5);
   trial.steps = 1;
-  const auto wanted = mean_of(scattered_starts(trial));
-  EXPECT_LT(run(trial).furthest_from(wanted), 1e-4);
+  const auto expected = mean_of(scattered_starts(trial));
+  EXPECT_LT(run(trial).furthest_from(expected), 1e-4);
 }
 
-TEST(AverageGroups, A_member_sends_what_the_pattern_says) {
+TEST(AverageGroups, A_round_sends_as_many_bytes_as_a_reduce_scatter_and_an_all_gather) {
   for (const uint32_t m : {2u, 4u, 7u}) {
     Trial trial = plain_trial("allreduce", m);
     trial.options.rule = {.kind = AverageRule::Kind::groups, .members = m, .enough = m};
     trial.floats = 28'000;
-    uint64_t blocks = 0;
-    size_t largest_note = 0;
+    uint64_t round_bytes = 0;
+    size_t largest_control_message = 0;
     trial.meddle = [&](std::vector<Outbox::Send>& sends, size_t first) {
       for (size_t i = first; i < sends.size(); ++i) {
         const Kind kind = sends[i].kind;
-        const bool note = kind >= Kind::mix && kind != Kind::block && kind != Kind::block_delta;
-        if (note) largest_note = std::max(largest_note, sends[i].body.size());
+        const bool is_control =
+            kind >= Kind::mix && kind != Kind::block && kind != Kind::block_delta;
+        if (is_control)
+          largest_control_message = std::max(largest_control_message, sends[i].body.size());
       }
     };
     trial.steps = 10;
-    const Result with = run(trial);
+    const Result with_steps = run(trial);
     trial.steps = 0;
-    blocks = with.bytes_sent - run(trial).bytes_sent;
-    const double wanted = m * 10 * 2.0 * (m - 1) / m * trial.floats * sizeof(float);
-    EXPECT_NEAR(static_cast<double>(blocks), wanted, 0.01 * wanted) << m;
-    EXPECT_LE(largest_note, 100u);
+    round_bytes = with_steps.bytes_sent - run(trial).bytes_sent;
+    const double expected = m * 10 * 2.0 * (m - 1) / m * trial.floats * sizeof(float);
+    EXPECT_NEAR(static_cast<double>(round_bytes), expected, 0.01 * expected) << m;
+    EXPECT_LE(largest_control_message, 100u);
   }
 }
 
 // Steps per second, until the first worker has no work left.
-double speed_of(const Result& result) {
+double measured_step_rate(const Result& result) {
   Instant end{INT64_MAX};
   for (const auto& ends : result.step_ends) end = std::min(end, ends.back());
   uint64_t steps = 0;
@@ -345,8 +348,7 @@ double speed_of(const Result& result) {
   return static_cast<double>(steps) / (end - Instant{}).seconds();
 }
 
-// The requirement.
-TEST(AverageGroups, Four_groups_of_four_are_three_times_as_fast_as_one_with_one_slow_worker) {
+TEST(AverageGroups, With_one_straggler_four_groups_are_three_times_as_fast_as_allreduce) {
   double speed[3] = {};
   const char* rules[] = {"allreduce", "groups(4, 4)", "groups(4, 3)"};
   for (int i = 0; i < 3; ++i) {
@@ -358,8 +360,8 @@ TEST(AverageGroups, Four_groups_of_four_are_three_times_as_fast_as_one_with_one_
       return microseconds(w.value == 5 ? 6 * base : base);
     };
     trial.options.group_regroup_every = 0;
-    descend(trial);
-    speed[i] = speed_of(run(trial));
+    use_noisy_quadratic_loss(trial);
+    speed[i] = measured_step_rate(run(trial));
   }
   printf("steps/s: one group %.0f, 4 x 4 %.0f (%.2f x), 3 of 4 %.0f (%.2f x)\n", speed[0], speed[1],
          speed[1] / speed[0], speed[2], speed[2] / speed[0]);
@@ -367,7 +369,7 @@ TEST(AverageGroups, Four_groups_of_four_are_three_times_as_fast_as_one_with_one_
   EXPECT_GE(speed[2], 3 * speed[0]);
 }
 
-TEST(AverageGroups, Equally_fast_workers_come_together) {
+TEST(AverageGroups, Regrouping_puts_the_slow_workers_together_and_doubles_the_throughput) {
   double speed[2] = {};
   for (const uint32_t every : {0u, 8u}) {
     Trial trial = plain_trial("groups(4, 4)", 16);
@@ -383,10 +385,10 @@ TEST(AverageGroups, Equally_fast_workers_come_together) {
       const GroupPlan& plan = rounds.plan(rounds.first());
       if (plan.number > last.number) last = plan;
     });
-    descend(trial);
+    use_noisy_quadratic_loss(trial);
     const Result result = run(trial);
     ASSERT_TRUE(result.outcome.finished) << result.outcome.stuck_reason;
-    speed[every > 0] = speed_of(result);
+    speed[every > 0] = measured_step_rate(result);
     EXPECT_EQ(last.number, every > 0 ? 1u : 0u);
     if (every > 0) {
       EXPECT_EQ(last.groups.back(), (std::vector<uint32_t>{1, 5, 9, 13}));
@@ -396,8 +398,8 @@ TEST(AverageGroups, Equally_fast_workers_come_together) {
   EXPECT_GT(speed[1], 2 * speed[0]);
 }
 
-// Only with this option; and the missing worker loses nothing.
-TEST(AverageGroups, With_patience_a_round_continues_without_who_is_silent) {
+// Without the timeout the round waits for the stalled member. No update is lost in either case.
+TEST(AverageGroups, After_the_patience_timeout_a_round_proceeds_without_a_stalled_member) {
   for (const double patience : {0.0, 0.02}) {
     Trial trial = plain_trial("groups(4, 4)", 4);
     trial.options.group_patience_seconds = patience;
@@ -407,8 +409,8 @@ TEST(AverageGroups, With_patience_a_round_continues_without_who_is_silent) {
     };
     Result result;
     EXPECT_LT(drift_of_the_mean(trial, &result), 1e-5);
-    const bool went_on = result.step_ends[0][10] < Instant{milliseconds(400).ns};
-    EXPECT_EQ(went_on, patience > 0);
+    const bool proceeded = result.step_ends[0][10] < Instant{milliseconds(400).ns};
+    EXPECT_EQ(proceeded, patience > 0);
     EXPECT_EQ(result.reasons.contains("3 of 4 were ready when the time was up"), patience > 0);
   }
 }

@@ -25,20 +25,20 @@ Trial mean_trial(const std::string& rule, uint64_t seed) {
   return trial;
 }
 
-TEST(AverageMean, All_replicas_are_the_mean_of_the_starts) {
+TEST(AverageMean, All_replicas_become_the_mean_of_the_initial_values) {
   for (uint64_t seed = 1; seed <= 60; ++seed) {
     Trial trial = mean_trial(seed % 2 ? "allreduce" : "local(3)", seed);
     trial.steps = 7;
-    const auto wanted = mean_of(scattered_starts(trial));
+    const auto expected = mean_of(scattered_starts(trial));
     const Result result = run(trial);
     ASSERT_TRUE(result.outcome.finished) << seed << " " << result.outcome.stuck_reason;
-    EXPECT_LT(result.furthest_from(wanted), 1e-4) << seed;
+    EXPECT_LT(result.furthest_from(expected), 1e-4) << seed;
     for (const auto& v : result.values) EXPECT_EQ(v, result.values[0]) << seed;
   }
 }
 
-// A worker with less work becomes idle and delays nobody; its last changes are not lost.
-TEST(AverageMean, Workers_with_unequal_work_come_to_the_end_of_each_pass) {
+// A worker with less work becomes idle, and must not block the rounds of the others.
+TEST(AverageMean, Workers_with_unequal_work_finish_every_pass) {
   for (uint64_t seed = 1; seed <= 60; ++seed) {
     Trial trial = mean_trial(seed % 3 == 0   ? "allreduce"
                              : seed % 3 == 1 ? "local(4)"
@@ -58,7 +58,8 @@ TEST(AverageMean, Workers_with_unequal_work_come_to_the_end_of_each_pass) {
   }
 }
 
-// Each joins when its step ends, and its values count by what it has done.
+// Each node joins a round when its current step ends. Its changes are weighted by the amount of
+// work that it has done.
 TEST(AverageMean, Under_merge_nobody_waits_for_a_slow_worker) {
   Trial trial = mean_trial("merge", 7);
   trial.nodes = 4;
@@ -77,7 +78,7 @@ TEST(AverageMean, Under_merge_nobody_waits_for_a_slow_worker) {
   EXPECT_LE(result.means[0][0], 100);
 }
 
-TEST(AverageMean, The_steps_of_the_last_worker_count_no_more_than_others) {
+TEST(AverageMean, If_idle_workers_count_the_steps_of_the_last_worker_get_no_extra_weight) {
   Trial trial = mean_trial("allreduce", 7);
   trial.nodes = 4;
   trial.workers_per_node = trial.passes = 1;
@@ -87,8 +88,9 @@ TEST(AverageMean, The_steps_of_the_last_worker_count_no_more_than_others) {
   EXPECT_EQ(run(trial).means[0][0], (10 + 3 * 2) / 4);
 }
 
-// Several nodes tell a worker without work left of the last round, in any order.
-TEST(AverageMean, What_a_run_comes_to_does_not_depend_on_how_messages_overtake_each_other) {
+// An idle worker learns of the last round from several nodes, whose messages may arrive in any
+// order.
+TEST(AverageMean, The_result_does_not_depend_on_the_order_in_which_messages_arrive) {
   for (uint64_t seed = 1; seed <= 120; ++seed) {
     Trial trial = mean_trial(seed % 2 ? "allreduce" : "local(2)", seed);
     trial.nodes = 3 + static_cast<uint32_t>(seed % 3);
@@ -108,7 +110,7 @@ TEST(AverageMean, What_a_run_comes_to_does_not_depend_on_how_messages_overtake_e
 }
 
 // Links are lost at any time, also during the exact mean at the end of a pass.
-TEST(AverageMean, Lost_links_frozen_nodes_and_cuts_delay_and_lose_nothing) {
+TEST(AverageMean, Network_faults_and_frozen_nodes_lose_no_updates) {
   for (uint64_t seed = 1; seed <= 120; ++seed) {
     const char* const rules[] = {"allreduce", "local(3)", "gossip"};
     const std::string rule = rules[seed % 3];
@@ -120,14 +122,14 @@ TEST(AverageMean, Lost_links_frozen_nodes_and_cuts_delay_and_lose_nothing) {
     trial.change = [](WorkerId w, uint32_t step, std::span<float> x) {
       for (float& v : x) v += static_cast<float>(1 + (w.value + step) % 7);
     };
-    Trial calm = trial;
+    Trial fault_free = trial;
     sim::SwizzleOptions options;
     options.nodes = trial.nodes;
     options.horizon = milliseconds(80);
     options.longest = milliseconds(6);
     options.faults_per_node = 12;
     trial.faults = sim::swizzle(seed, options);
-    const Result result = run(trial), undisturbed = run(calm);
+    const Result result = run(trial), undisturbed = run(fault_free);
     ASSERT_TRUE(result.outcome.finished) << seed << " " << result.outcome.stuck_reason;
     ASSERT_EQ(result.means.size(), 3u);
     if (rule == "gossip") {
@@ -166,7 +168,7 @@ TEST(AverageMean, Allreduce_is_descent_along_the_mean_gradient) {
   EXPECT_LT(result.furthest_from(x), 1e-5);
 }
 
-TEST(AverageMean, Outer_with_rate_one_and_no_momentum_is_local) {
+TEST(AverageMean, Outer_with_rate_one_and_no_momentum_equals_local_sgd) {
   for (const char* rule : {"local(5)", "outer(5)"}) {
     Trial trial = mean_trial(rule, 11);
     trial.options.outer_rate = 1;
@@ -192,9 +194,10 @@ TEST(AverageMean, The_same_seed_gives_the_same_bits) {
   EXPECT_EQ(one.values, two.values);
 }
 
-// With any codec, all replicas are the same bits after each round. Errors of unbiased codecs, and
-// of those with error feedback, do not add up, so the mean is near that of exact rounds.
-TEST(AverageMean, Replicas_that_were_averaged_through_a_codec_are_equal_bit_by_bit) {
+// With any codec, all replicas are bitwise equal after each round. The errors of unbiased codecs,
+// and of those with error feedback, do not accumulate, so the result is close to that without
+// compression.
+TEST(AverageMean, Replicas_that_were_averaged_through_a_codec_are_bitwise_equal) {
   for (const char* codec :
        {"bf16", "quantise(4)", "quantise(8)", "topk(0.1)", "sign", "lowrank(16)"}) {
     for (const char* rule : {"allreduce", "local(3)"}) {
@@ -212,21 +215,21 @@ TEST(AverageMean, Replicas_that_were_averaged_through_a_codec_are_equal_bit_by_b
       };
       const Result result = run(trial);
       ASSERT_TRUE(result.outcome.finished) << result.outcome.stuck_reason;
-      double off = 0, norm = 0;
+      double squared_error = 0, squared_norm = 0;
       for (const auto& v : result.values) ASSERT_EQ(v, result.values[0]) << codec;
       for (size_t i = 0; i < trial.floats; ++i) {
-        double wanted = 0;
-        for (uint32_t w = 0; w < trial.workers(); ++w) wanted += target(w, i) / trial.workers();
-        off += std::pow(result.values[0][i] - wanted, 2);
-        norm += wanted * wanted;
+        double expected = 0;
+        for (uint32_t w = 0; w < trial.workers(); ++w) expected += target(w, i) / trial.workers();
+        squared_error += std::pow(result.values[0][i] - expected, 2);
+        squared_norm += expected * expected;
       }
-      EXPECT_LT(std::sqrt(off / norm), 0.1) << codec << " " << rule;
+      EXPECT_LT(std::sqrt(squared_error / squared_norm), 0.1) << codec << " " << rule;
     }
   }
 }
 
 // In a round each node sends 2 (n - 1) / n of the vector.
-TEST(AverageMean, It_sends_what_the_pattern_says) {
+TEST(AverageMean, A_round_sends_as_many_bytes_as_a_reduce_scatter_and_an_all_gather) {
   Trial trial = mean_trial("allreduce", 1);
   trial.nodes = 4;
   trial.workers_per_node = 1;
@@ -234,8 +237,8 @@ TEST(AverageMean, It_sends_what_the_pattern_says) {
   trial.has_tiny_chunks = false;
   trial.steps = 10;
   const Result result = run(trial);
-  const double wanted = 4 * (10 + 1) * 2 * 0.75 * 64'000 * sizeof(float);
-  EXPECT_NEAR(static_cast<double>(result.bytes_sent), wanted, 0.01 * wanted);
+  const double expected = 4 * (10 + 1) * 2 * 0.75 * 64'000 * sizeof(float);
+  EXPECT_NEAR(static_cast<double>(result.bytes_sent), expected, 0.01 * expected);
 }
 
 }  // namespace

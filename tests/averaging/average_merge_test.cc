@@ -20,8 +20,8 @@ Trial merge_trial(uint32_t nodes, uint32_t rows, const std::function<float(uint3
   trial.options.merge.rule = MergePlan::Rule::short_sum;
   trial.options.merge_rounds = 8;
   trial.options.merge_after = 2;
-  auto& of_rows = trial.options.merge.times.emplace_back();
-  for (uint32_t k = 0; k < rows; ++k) of_rows.push_back(times(k));
+  auto& merges_per_row = trial.options.merge.times.emplace_back();
+  for (uint32_t k = 0; k < rows; ++k) merges_per_row.push_back(times(k));
   trial.change = [](WorkerId, uint32_t, std::span<float> x) {
     for (float& v : x) v += kAdded;
   };
@@ -54,7 +54,7 @@ TEST(AverageMerge, Each_change_reaches_each_node_once_whatever_the_speeds_and_li
   }
 }
 
-TEST(AverageMerge, Busy_rows_are_fresh_and_rare_ones_wait_for_the_end_of_the_pass) {
+TEST(AverageMerge, Frequent_rows_are_merged_often_and_rare_rows_only_at_the_end_of_the_pass) {
   Trial trial = merge_trial(4, 3, [](uint32_t k) { return k == 0 ? 8 : k == 1 ? 2 : 1; });
   trial.start_spread = microseconds(1);
   std::vector<float> seen;
@@ -87,7 +87,7 @@ TEST(AverageMerge, Under_adagrad_later_passes_have_fewer_rounds) {
   const auto bytes = [](uint32_t passes) {
     Trial trial = merge_trial(4, 2000, [](uint32_t) { return 16; });
     trial.options.merge.rule = MergePlan::Rule::adagrad;
-    trial.options.merge.times[0].resize(1000);  // a row has a value and its sum
+    trial.options.merge.times[0].resize(1000);  // each row has a value and its accumulator
     trial.steps = 256;
     trial.passes = passes;
     trial.options.merge_rounds = trial.options.merge_after = 16;
@@ -96,7 +96,7 @@ TEST(AverageMerge, Under_adagrad_later_passes_have_fewer_rounds) {
   EXPECT_NEAR(bytes(9) / bytes(1), 1 + 8 * 0.4, 0.5);
 }
 
-TEST(AverageMerge, A_rare_value_costs_two_bytes_to_its_node_and_two_back) {
+TEST(AverageMerge, A_rarely_used_value_costs_two_bytes_in_each_direction_per_pass) {
   const Result result = run(merge_trial(4, 100'000, [](uint32_t k) { return k < 100 ? 8 : 0; }));
   EXPECT_LT(result.bytes_sent, 1.05 * 3 * 4 * 100'000);
 }

@@ -11,12 +11,12 @@
 namespace hemiola::averaging {
 namespace {
 
-constexpr uint32_t kTen = 10;
+constexpr uint32_t kParticipants = 10;
 constexpr uint32_t kSteps = 700;  // of worker 0
 
-// Each worker pulls towards its own optimum. That of worker 0 is far from the others, and its steps
-// always take `slow` times as long.
-struct Pull {
+// Each worker descends towards its own optimum. That of worker 0 is far from the others, and its
+// steps always take `slow` times as long.
+struct ParticipationSetup {
   std::string rule;
   double slow = 6;
   bool correct = false;
@@ -24,7 +24,10 @@ struct Pull {
 };
 
 struct Outcome {
-  double error = 0;  // of the mean of all replicas, averaged over the later part of the run
+  // How far the mean of all replicas is from the joint optimum in the later part of the run, as a
+  // fraction of the distance to worker 0's optimum. It is negative if worker 0 has too little
+  // weight.
+  double error = 0;
   double share = 0;  // share of the rounds in which worker 0 took part
 };
 
@@ -33,23 +36,24 @@ double optimum(uint32_t worker, uint64_t seed) {
   return worker == 0 ? 3 : random.normal();
 }
 
-Outcome pulled(const Pull& pull, uint64_t seed) {
+Outcome run_with_slow_worker(const ParticipationSetup& setup, uint64_t seed) {
   Trial trial;
   trial.seed = seed;
-  trial.nodes = kTen;
+  trial.nodes = kParticipants;
   trial.floats = 1;
-  trial.options.rule = parse_average(pull.rule);
-  trial.options.correct_participation = pull.correct;
-  trial.options.correction_most = pull.correction_most;
-  // The others still have work when worker 0 has none.
-  const double others = pull.rule == "consensus" ? 1 : std::min(pull.slow, 8.0);
+  trial.options.rule = parse_average(setup.rule);
+  trial.options.correct_participation = setup.correct;
+  trial.options.correction_most = setup.correction_most;
+  // Unless they wait for worker 0 anyway, the other workers get more steps, so that they do not run
+  // out of work long before it does.
+  const double step_factor = setup.rule == "consensus" ? 1 : std::min(setup.slow, 8.0);
   trial.steps_of = [&](WorkerId w) {
-    return static_cast<uint32_t>(w.value == 0 ? kSteps : others * kSteps);
+    return static_cast<uint32_t>(w.value == 0 ? kSteps : step_factor * kSteps);
   };
   trial.time = [&](WorkerId w, uint32_t step) {
     Random random(mix(seed, w.value, step));
     const double ms = 1 - 0.2 * std::log(1 - random.uniform());
-    return microseconds(static_cast<int64_t>(1000 * ms * (w.value == 0 ? pull.slow : 1)));
+    return microseconds(static_cast<int64_t>(1000 * ms * (w.value == 0 ? setup.slow : 1)));
   };
   trial.change = [&](WorkerId w, uint32_t, std::span<float> x) {
     x[0] -= 0.01f * (x[0] - static_cast<float>(optimum(w.value, seed)));
@@ -60,44 +64,47 @@ Outcome pulled(const Pull& pull, uint64_t seed) {
   trial.after_event = [&](const std::vector<const Strategy*>& nodes) {
     const auto at = [&](uint32_t w) { return static_cast<const NeighbourRounds*>(nodes[w]); };
     const auto& slow = at(0)->participation(WorkerId{0});
-    const uint64_t one = at(1)->participation(WorkerId{1}).taken;
-    if (one == seen || slow.taken < kSteps * 2 / 5 || slow.taken > kSteps * 9 / 10) return;
-    seen = one;
-    for (uint32_t w = 0; w < kTen; ++w) sum += at(w)->values(WorkerId{w})[0] / kTen;
+    const uint64_t rounds_of_worker_1 = at(1)->participation(WorkerId{1}).taken;
+    if (rounds_of_worker_1 == seen || slow.taken < kSteps * 2 / 5 || slow.taken > kSteps * 9 / 10)
+      return;
+    seen = rounds_of_worker_1;
+    for (uint32_t w = 0; w < kParticipants; ++w)
+      sum += at(w)->values(WorkerId{w})[0] / kParticipants;
     ++count;
     outcome.share = static_cast<double>(slow.taken) / static_cast<double>(slow.taken + slow.missed);
   };
   EXPECT_TRUE(run(trial).outcome.finished);
-  double wanted = 0;
-  for (uint32_t w = 0; w < kTen; ++w) wanted += optimum(w, seed) / kTen;
-  outcome.error = (sum / count - wanted) / (3 - wanted);
+  double joint_optimum = 0;
+  for (uint32_t w = 0; w < kParticipants; ++w) joint_optimum += optimum(w, seed) / kParticipants;
+  outcome.error = (sum / count - joint_optimum) / (3 - joint_optimum);
   return outcome;
 }
 
-Outcome mean_outcome(const Pull& pull) {
+// Runs three seeds, and returns the mean share and the error of the largest magnitude.
+Outcome outcome_over_seeds(const ParticipationSetup& setup) {
   Outcome mean;
   double worst = 0;
   for (uint64_t seed = 1; seed <= 3; ++seed) {
-    const Outcome one = pulled(pull, seed);
+    const Outcome one = run_with_slow_worker(setup, seed);
     mean.share += one.share / 3;
     if (std::abs(one.error) > worst) worst = std::abs(one.error), mean.error = one.error;
   }
   printf(
       "%s, worker 0 %.0f times as slow, %s: takes part in %.0f %% of the rounds, error %.2f %%\n",
-      pull.rule.c_str(), pull.slow, pull.correct ? "corrected" : "not corrected", 100 * mean.share,
-      100 * mean.error);
+      setup.rule.c_str(), setup.slow, setup.correct ? "corrected" : "not corrected",
+      100 * mean.share, 100 * mean.error);
   return mean;
 }
 
-TEST(AverageParticipation, All_come_to_the_optimum_of_all_where_all_wait) {
-  EXPECT_LT(std::abs(mean_outcome({"consensus", 6}).error), 0.01);
+TEST(AverageParticipation, Under_consensus_a_slow_worker_does_not_bias_the_optimum) {
+  EXPECT_LT(std::abs(outcome_over_seeds({"consensus", 6}).error), 0.01);
 }
 
-TEST(AverageParticipation, Who_is_slow_counts_less_unless_its_steps_are_made_up_for) {
+TEST(AverageParticipation, A_slow_worker_has_less_weight_unless_participation_is_corrected) {
   for (const char* rule : {"backup_workers"}) {
-    const Outcome equal = mean_outcome({rule, 1});
-    const Outcome plain = mean_outcome({rule, 6});
-    const Outcome corrected = mean_outcome({rule, 6, true});
+    const Outcome equal = outcome_over_seeds({rule, 1});
+    const Outcome plain = outcome_over_seeds({rule, 6});
+    const Outcome corrected = outcome_over_seeds({rule, 6, true});
     EXPECT_LT(std::abs(equal.error), 0.02) << rule;
     EXPECT_LT(plain.error, -0.03) << rule;
     EXPECT_LT(plain.share, 0.5) << rule;
@@ -105,10 +112,9 @@ TEST(AverageParticipation, Who_is_slow_counts_less_unless_its_steps_are_made_up_
   }
 }
 
-// If the factor is bounded, part of the error remains.
-TEST(AverageParticipation, A_bound_on_the_correction_bounds_what_it_corrects) {
-  const Outcome plain = mean_outcome({"backup_workers", 12});
-  const Outcome bounded = mean_outcome({"backup_workers", 12, true, 2});
+TEST(AverageParticipation, A_capped_correction_removes_only_part_of_the_bias) {
+  const Outcome plain = outcome_over_seeds({"backup_workers", 12});
+  const Outcome bounded = outcome_over_seeds({"backup_workers", 12, true, 2});
   EXPECT_LT(std::abs(bounded.error), 0.8 * std::abs(plain.error));
   EXPECT_GT(std::abs(bounded.error), 0.01);
 }
@@ -139,9 +145,9 @@ TEST(AverageParticipation, The_variance_of_the_mean_falls_with_the_number_of_wor
   for (const char* rule : {"consensus", "backup_workers"}) {
     const double alone = variance_of_mean(rule, 1);
     for (const uint32_t n : {2u, 4u, 8u, 16u}) {
-      const double times = alone / (n * variance_of_mean(rule, n));
-      printf("%s, %u workers: 1 / %.2f of the variance\n", rule, n, n * times);
-      EXPECT_NEAR(times, 1, 0.15) << rule << " " << n;
+      const double ratio = alone / (n * variance_of_mean(rule, n));
+      printf("%s, %u workers: 1 / %.2f of the variance\n", rule, n, n * ratio);
+      EXPECT_NEAR(ratio, 1, 0.15) << rule << " " << n;
     }
   }
 }

@@ -19,38 +19,38 @@ const PushSum& at(const Strategies& strategies, uint32_t node) {
 }
 
 // Measured after every event.
-struct Watch {
+struct PushSumStats {
   double least_mass = 1;
   double mass_drift = 0;  // sum over all workers and messages in flight, minus 1 for each worker
   StalenessHistogram lateness;
 };
 
-void watch(Trial& trial, Watch& watched) {
-  trial.after_event = [&watched, nodes = trial.nodes,
-                       per = trial.workers_per_node](const Strategies& strategies) {
+void record_push_sum_stats(Trial& trial, PushSumStats& stats) {
+  trial.after_event = [&stats, nodes = trial.nodes,
+                       per_node = trial.workers_per_node](const Strategies& strategies) {
     std::vector<double> sums(strategies[0]->masses(WorkerId{0}).size());  // by chunk
-    watched.lateness = {};
+    stats.lateness = {};
     for (uint32_t n = 0; n < nodes; ++n) {
       const PushSum& push_sum = at(strategies, n);
-      watched.lateness += push_sum.lateness();
-      for (uint32_t w = n * per; w < (n + 1) * per; ++w) {
+      stats.lateness += push_sum.lateness();
+      for (uint32_t w = n * per_node; w < (n + 1) * per_node; ++w) {
         const auto masses = push_sum.masses(WorkerId{w});
-        watched.least_mass = std::min(watched.least_mass, std::ranges::min(masses));
+        stats.least_mass = std::min(stats.least_mass, std::ranges::min(masses));
         for (size_t chunk = 0; chunk < sums.size(); ++chunk) sums[chunk] += masses[chunk];
       }
       for (const PushSum::Pushed& p : push_sum.open()) {
-        if (!at(strategies, p.to.value / per).has(p)) sums[p.chunk] += p.mass;
+        if (!at(strategies, p.to.value / per_node).has(p)) sums[p.chunk] += p.mass;
       }
     }
     for (const double sum : sums) {
-      watched.mass_drift = std::max(watched.mass_drift, std::abs(sum - nodes * per));
+      stats.mass_drift = std::max(stats.mass_drift, std::abs(sum - nodes * per_node));
     }
   };
 }
 
-// The least mass of a worker. It receives nothing for as long as the rule allows, and then only
-// from workers like itself.
-double dry(const Trial& trial) {
+// A lower bound on the mass of a worker. In the worst case it receives nothing for as long as the
+// delay bound allows, and then only from workers that are in the same situation.
+double mass_lower_bound(const Trial& trial) {
   const Topology topology =
       parse_topology(trial.options.topology.empty() ? "one-peer" : trial.options.topology);
   size_t most = 0;
@@ -74,12 +74,12 @@ Trial push_trial(uint64_t seed, uint32_t nodes, const std::string& topology) {
   return trial;
 }
 
-Trial troubled_push_trial(uint64_t seed) {
+Trial push_trial_with_faults(uint64_t seed) {
   Random random(seed);
   const char* topologies[] = {"", "exponential", "ring", "star", "tree", "torus", "expander(3)"};
   Trial trial = push_trial(seed, 1 + static_cast<uint32_t>(random.below(7)),
                            topologies[random.below(std::size(topologies))]);
-  trial.has_tiny_chunks = seed % 12 == 0;  // the watch makes these runs expensive
+  trial.has_tiny_chunks = seed % 12 == 0;  // recording the masses makes these runs expensive
   trial.options.rule.late = static_cast<uint32_t>(random.below(5));
   trial.workers_per_node = 1 + static_cast<uint32_t>(random.below(3));
   trial.passes = 1 + static_cast<uint32_t>(random.below(3));
@@ -96,33 +96,33 @@ Trial troubled_push_trial(uint64_t seed) {
   return trial;
 }
 
-TEST(AveragePushSum, No_mass_is_lost_or_made_whatever_is_late_lost_doubled_or_idle) {
+TEST(AveragePushSum, Mass_is_conserved_despite_idle_workers_and_lost_or_repeated_messages) {
   std::map<std::string, uint64_t> reasons;
   for (uint64_t seed = 1; seed <= 300; ++seed) {
-    Trial trial = troubled_push_trial(seed);
-    Watch watched;
-    watch(trial, watched);
+    Trial trial = push_trial_with_faults(seed);
+    PushSumStats stats;
+    record_push_sum_stats(trial, stats);
     Result result;
     ASSERT_LT(drift_of_the_mean(trial, &result), 1e-5)
         << "seed " << seed << " " << result.outcome.stuck_reason;
-    ASSERT_LT(watched.mass_drift, 1e-9) << seed;
-    ASSERT_GE(watched.least_mass, dry(trial)) << seed << " " << trial.options.topology;
-    ASSERT_LE(watched.lateness.max(), trial.options.rule.late) << seed;
+    ASSERT_LT(stats.mass_drift, 1e-9) << seed;
+    ASSERT_GE(stats.least_mass, mass_lower_bound(trial)) << seed << " " << trial.options.topology;
+    ASSERT_LE(stats.lateness.max(), trial.options.rule.late) << seed;
     for (const auto& [reason, times] : result.reasons) reasons[reason] += times;
   }
   EXPECT_EQ(reasons.size(), 2u);
   for (const auto& [reason, times] : reasons) EXPECT_GT(times, 5000u) << reason;
 }
 
-TEST(AveragePushSum, A_share_behind_one_that_was_lost_is_taken_when_both_come_again) {
+TEST(AveragePushSum, A_share_that_follows_a_lost_share_is_added_once_after_both_are_resent) {
   TwoByHand job("pushsum");
   const auto lost = job.step(0, 8), second = job.step(0, 4);
   EXPECT_TRUE(job.deliver(second[0]).empty());
   EXPECT_EQ(job.value(1), 0);
-  const auto again = job.up_again(0);
-  ASSERT_EQ(again.size(), 2u);
-  for (int twice = 0; twice < 2; ++twice) {
-    for (const auto& send : again) {
+  const auto resent = job.up_again(0);
+  ASSERT_EQ(resent.size(), 2u);
+  for (int delivery = 0; delivery < 2; ++delivery) {
+    for (const auto& send : resent) {
       for (const auto& ack : job.deliver(send)) job.deliver(ack);
     }
   }
@@ -133,31 +133,31 @@ TEST(AveragePushSum, A_share_behind_one_that_was_lost_is_taken_when_both_come_ag
   EXPECT_TRUE(job.up_again(0).empty());
 }
 
-// However much longer the others work, and whichever of them do.
-TEST(AveragePushSum, Idle_workers_let_nobody_run_dry_or_wait_for_ever) {
+// Some workers take 300 steps per pass, while the others become idle after at most two.
+TEST(AveragePushSum, Idle_workers_neither_drain_the_mass_of_others_nor_block_them) {
   for (const char* topology : {"", "exponential", "ring", "star", "complete"}) {
     for (const uint32_t nodes : {2u, 3u, 5u, 8u}) {
-      for (const uint32_t long_ones : {1u, 2u, 7u}) {
-        Trial trial = push_trial(nodes * 10 + long_ones, nodes, topology);
-        trial.options.rule.late = long_ones % 3;
+      for (const uint32_t busy_workers : {1u, 2u, 7u}) {
+        Trial trial = push_trial(nodes * 10 + busy_workers, nodes, topology);
+        trial.options.rule.late = busy_workers % 3;
         trial.passes = 2;
-        trial.has_tiny_chunks = nodes == 3 && long_ones == 2;
+        trial.has_tiny_chunks = nodes == 3 && busy_workers == 2;
         trial.steps_of = [=](WorkerId w) {
-          return mix(w.value, nodes) % nodes < long_ones ? 300 : w.value % 3;
+          return mix(w.value, nodes) % nodes < busy_workers ? 300 : w.value % 3;
         };
-        Watch watched;
-        watch(trial, watched);
+        PushSumStats stats;
+        record_push_sum_stats(trial, stats);
         Result result;
         ASSERT_LT(drift_of_the_mean(trial, &result), 1e-5)
             << topology << " " << nodes << " " << result.outcome.stuck_reason;
-        EXPECT_GE(watched.least_mass, dry(trial)) << topology << " " << nodes;
-        EXPECT_LT(watched.mass_drift, 1e-9);
+        EXPECT_GE(stats.least_mass, mass_lower_bound(trial)) << topology << " " << nodes;
+        EXPECT_LT(stats.mass_drift, 1e-9);
       }
     }
   }
 }
 
-TEST(AveragePushSum, Without_gradients_all_come_to_the_mean_of_the_starts) {
+TEST(AveragePushSum, Without_gradients_all_replicas_converge_to_the_initial_mean) {
   for (const char* topology : {"", "exponential", "ring", "star", "random(3)", "complete"}) {
     for (uint64_t seed = 1; seed <= 10; ++seed) {
       Trial trial = push_trial(seed, 4 + static_cast<uint32_t>(seed % 5), topology);
@@ -169,8 +169,8 @@ TEST(AveragePushSum, Without_gradients_all_come_to_the_mean_of_the_starts) {
   }
 }
 
-// With both defects all workers agree, but on something wrong: a test of the spread would pass.
-TEST(AveragePushSum, Mass_that_is_lost_or_forgotten_is_seen_by_the_mean_and_not_by_the_spread) {
+// A test that only checked the spread would pass with either defect.
+TEST(AveragePushSum, Losing_or_resetting_mass_makes_the_replicas_agree_on_a_wrong_value) {
   for (const auto sabotage : {Sabotage::restarted_mass, Sabotage::lost_shares}) {
     for (uint64_t seed = 1; seed <= 10; ++seed) {
       Trial trial = push_trial(seed, 8, "");
@@ -183,7 +183,7 @@ TEST(AveragePushSum, Mass_that_is_lost_or_forgotten_is_seen_by_the_mean_and_not_
   }
 }
 
-TEST(AveragePushSum, Powers_of_two_on_the_one_peer_graph_have_the_exact_mean_after_as_many_steps) {
+TEST(AveragePushSum, On_the_one_peer_graph_n_workers_reach_the_exact_mean_in_log2_n_steps) {
   for (const uint32_t power : {1u, 2u, 3u, 4u}) {
     Trial trial = push_trial(power, 1u << power, "one-peer");
     trial.options.rule.late = 0;
@@ -192,15 +192,15 @@ TEST(AveragePushSum, Powers_of_two_on_the_one_peer_graph_have_the_exact_mean_aft
     trial.start_spread = {};
     trial.network.latency = milliseconds(1);
     trial.time = [](WorkerId, uint32_t) { return milliseconds(5); };
-    const auto wanted = mean_of(scattered_starts(trial));
+    const auto expected = mean_of(scattered_starts(trial));
     const Result result = run(trial);
     ASSERT_TRUE(result.outcome.finished);
-    EXPECT_EQ(result.furthest_from(wanted), 0) << power;
+    EXPECT_EQ(result.furthest_from(expected), 0) << power;
   }
 }
 
-// The bound holds, and it is reached: faster workers do wait.
-TEST(AveragePushSum, A_message_is_as_many_steps_behind_as_the_rule_says_and_no_more) {
+// One worker is slow at times, so the faster workers have to wait for its messages.
+TEST(AveragePushSum, The_delay_of_messages_reaches_its_bound_but_does_not_exceed_it) {
   for (const uint32_t late : {0u, 1u, 4u, 9u}) {
     Trial trial = push_trial(late, 8, "");
     trial.options.rule.late = late;
@@ -208,9 +208,9 @@ TEST(AveragePushSum, A_message_is_as_many_steps_behind_as_the_rule_says_and_no_m
     trial.time = [](WorkerId w, uint32_t step) {
       return microseconds(static_cast<int64_t>(w.value == 3 && step % 50 < 10 ? 20'000 : 500));
     };
-    Watch watched;
-    watch(trial, watched);
-    uint32_t widest = 0;
+    PushSumStats stats;
+    record_push_sum_stats(trial, stats);
+    uint32_t largest_step_gap = 0;
     const auto inner = trial.after_event;
     trial.after_event = [&](const Strategies& strategies) {
       inner(strategies);
@@ -219,14 +219,14 @@ TEST(AveragePushSum, A_message_is_as_many_steps_behind_as_the_rule_says_and_no_m
         most = std::max(most, at(strategies, w).steps(WorkerId{w}));
         least = std::min(least, at(strategies, w).steps(WorkerId{w}));
       }
-      widest = std::max(widest, most - least);
+      largest_step_gap = std::max(largest_step_gap, most - least);
     };
     const Result result = run(trial);
-    EXPECT_EQ(watched.lateness.max(), late);
-    EXPECT_GE(watched.least_mass, dry(trial));
+    EXPECT_EQ(stats.lateness.max(), late);
+    EXPECT_GE(stats.least_mass, mass_lower_bound(trial));
     // Each of a worker's three edges is used every third step.
-    EXPECT_LE(widest, 3 * (late + 3));
-    EXPECT_GE(widest, late);
+    EXPECT_LE(largest_step_gap, 3 * (late + 3));
+    EXPECT_GE(largest_step_gap, late);
     EXPECT_GT(result.reasons.at("a missing message arrived"), 4u);
   }
 }
@@ -236,16 +236,16 @@ TEST(AveragePushSum, A_worker_sends_its_values_to_each_out_neighbour_once_in_a_s
     Trial trial = push_trial(2, 8, topology);
     trial.floats = 10'000;
     trial.steps = 40;
-    // Equal speeds, since idle workers would push a few more times.
+    // The workers are equally fast, because idle workers would push a few more times.
     trial.time = [](WorkerId, uint32_t) { return milliseconds(5); };
     const Result result = run(trial);
-    const double of_the_mean = 2 * 7;
-    const double wanted = (40.0 * edges + of_the_mean) * trial.floats * sizeof(float);
-    EXPECT_NEAR(static_cast<double>(result.bytes_sent), wanted, 0.01 * wanted) << topology;
+    const double sends_for_final_mean = 2 * 7;
+    const double expected = (40.0 * edges + sends_for_final_mean) * trial.floats * sizeof(float);
+    EXPECT_NEAR(static_cast<double>(result.bytes_sent), expected, 0.01 * expected) << topology;
   }
 }
 
-TEST(AveragePushSum, One_worker_alone_does_plain_descent) {
+TEST(AveragePushSum, A_single_worker_does_plain_gradient_descent) {
   Trial trial = push_trial(1, 1, "");
   trial.floats = 1;
   trial.steps = 40;
@@ -255,8 +255,8 @@ TEST(AveragePushSum, One_worker_alone_does_plain_descent) {
   EXPECT_FLOAT_EQ(run(trial).values[0][0], plain);
 }
 
-// Quadratics with different optima: all get near the mean of the optima.
-TEST(AveragePushSum, Workers_find_the_optimum_of_all_of_them) {
+// Each worker has a quadratic loss with its own optimum. The joint optimum is the mean of these.
+TEST(AveragePushSum, Workers_converge_to_the_joint_optimum) {
   Trial trial = push_trial(5, 8, "");
   trial.floats = 1;
   trial.steps = 2000;
@@ -266,9 +266,10 @@ TEST(AveragePushSum, Workers_find_the_optimum_of_all_of_them) {
   EXPECT_NEAR(run(trial).means[0][0], 3.5, 0.05);
 }
 
-// Worker w pulls number w towards 8 and all others towards 0, so number w of the mean becomes what
-// the data of worker w weigh. Returns the largest difference from 1.
-double most_uneven_weight(uint64_t seed, bool steps_by_mass) {
+// Worker w pulls element w towards 8 and all other elements towards 0. Element w of the mean thus
+// converges to the weight of that worker's data, which should be 1. Returns the largest deviation
+// from 1.
+double largest_weight_error(uint64_t seed, bool steps_by_mass) {
   constexpr uint32_t kSlow = 3;
   Trial trial = push_trial(seed, 8, "");
   trial.floats = trial.nodes;
@@ -295,17 +296,18 @@ double most_uneven_weight(uint64_t seed, bool steps_by_mass) {
   return most;
 }
 
-// The control is a rule that bounds steps too, but gives workers with little mass less weight.
-TEST(AveragePushSum, All_data_weigh_the_same_when_one_worker_is_slow) {
+// The negative control scales each step by the mass. That also prevents divergence, but gives less
+// weight to workers with little mass.
+TEST(AveragePushSum, The_data_of_all_workers_have_equal_weight_even_if_one_worker_is_slow) {
   for (uint64_t seed = 1; seed <= 5; ++seed) {
-    EXPECT_LT(most_uneven_weight(seed, false), 0.02) << seed;
-    EXPECT_GT(most_uneven_weight(seed, true), 0.08) << seed;
+    EXPECT_LT(largest_weight_error(seed, false), 0.02) << seed;
+    EXPECT_GT(largest_weight_error(seed, true), 0.08) << seed;
   }
 }
 
-// How far from the optimum any worker ever was. All start 1 from it. One worker alone gets there
-// with rates below 2.
-double furthest_in_descent(uint64_t seed, float rate, Sabotage sabotage) {
+// Returns the largest distance from the optimum that any worker has after a step. All start at
+// distance 1. A single worker converges for learning rates below 2.
+double largest_distance_from_optimum(uint64_t seed, float rate, Sabotage sabotage) {
   Trial trial = push_trial(seed, 4 + static_cast<uint32_t>(seed % 5), "");
   trial.options.sabotage = sabotage;
   trial.floats = 1;
@@ -322,10 +324,10 @@ double furthest_in_descent(uint64_t seed, float rate, Sabotage sabotage) {
   double furthest = 0;
   trial.change = [&](WorkerId, uint32_t, std::span<float> x) {
     x[0] -= rate * (x[0] - 1);
-    const double off = std::abs(x[0] - 1.0);
-    furthest = std::isfinite(off) ? std::max(furthest, off) : INFINITY;
+    const double distance = std::abs(x[0] - 1.0);
+    furthest = std::isfinite(distance) ? std::max(furthest, distance) : INFINITY;
   };
-  // The control may overflow, and a value that is not finite stops its node.
+  // The negative control may overflow, and a value that is not finite stops its node.
   EXPECT_TRUE(run(trial).outcome.finished || (sabotage != Sabotage::none && furthest > 1e30));
   return furthest;
 }
@@ -333,9 +335,10 @@ double furthest_in_descent(uint64_t seed, float rate, Sabotage sabotage) {
 TEST(AveragePushSum, A_worker_with_little_mass_does_not_diverge) {
   for (uint64_t seed = 1; seed <= 200; ++seed) {
     for (const float rate : {0.3f, 1.0f, 1.5f, 1.8f}) {
-      EXPECT_LT(furthest_in_descent(seed, rate, Sabotage::none), 1) << seed << " " << rate;
+      EXPECT_LT(largest_distance_from_optimum(seed, rate, Sabotage::none), 1)
+          << seed << " " << rate;
     }
-    EXPECT_GT(furthest_in_descent(seed, 1.5f, Sabotage::bare_quotient), 1e3) << seed;
+    EXPECT_GT(largest_distance_from_optimum(seed, 1.5f, Sabotage::bare_quotient), 1e3) << seed;
   }
 }
 
@@ -354,7 +357,7 @@ TEST(AveragePushSum, A_checkpoint_keeps_the_mass_of_every_chunk) {
 
 TEST(AveragePushSum, The_same_seed_gives_the_same_bits) {
   for (uint64_t seed = 1; seed <= 5; ++seed) {
-    Trial trial = troubled_push_trial(seed);
+    Trial trial = push_trial_with_faults(seed);
     scattered_starts(trial);
     trial.meddle = {};
     const Result one = run(trial), two = run(trial);

@@ -13,7 +13,7 @@ namespace {
 
 constexpr uint32_t kNodes = 3, kWorkers = 2, kFloats = 3000, kSteps = 150, kPasses = 2;
 
-float start_of(WorkerId worker, size_t i) {
+float initial_value(WorkerId worker, size_t i) {
   return static_cast<float>(mix(worker.value, i) % 201) - 100;
 }
 
@@ -23,7 +23,8 @@ void post(WorkerPort& port, Call& call) {
   port.call(call);
 }
 
-// figures: the largest distances of this worker's replica, and of the mean, from the right mean.
+// Reports two figures per worker: 1 plus the largest error of its replica, and the largest error of
+// the computed mean. Both errors are measured against the mean of the initial values.
 void work(WorkerPort& port, ReplicaSet& replicas, std::span<double> figures) {
   const WorkerId worker = port.worker();
   Replica& replica = replicas.of(worker);
@@ -31,7 +32,7 @@ void work(WorkerPort& port, ReplicaSet& replicas, std::span<double> figures) {
   StepCall step;
   IdleCall idle;
   MeanCall mean;
-  for (size_t i = 0; i < kFloats; ++i) replica.rows()[i] += start_of(worker, i);
+  for (size_t i = 0; i < kFloats; ++i) replica.rows()[i] += initial_value(worker, i);
   for (uint32_t pass = 0; pass < kPasses; ++pass) {
     const uint64_t steps = kSteps + random.below(30);
     for (uint64_t s = 0; s < steps; ++s) {
@@ -41,23 +42,23 @@ void work(WorkerPort& port, ReplicaSet& replicas, std::span<double> figures) {
     post(port, idle);
     post(port, mean);
   }
-  double off = 0, mean_off = 0;
+  double error = 0, mean_error = 0;
   for (size_t i = 0; i < kFloats; ++i) {
-    double right = 0;
+    double expected = 0;
     for (uint32_t w = 0; w < kNodes * kWorkers; ++w) {
-      right += start_of(WorkerId{w}, i) / (kNodes * kWorkers);
+      expected += initial_value(WorkerId{w}, i) / (kNodes * kWorkers);
     }
-    off = std::max(off, std::abs(replica.rows()[i] - right));
-    mean_off = std::max(mean_off, std::abs(replicas.mean()[i] - right));
+    error = std::max(error, std::abs(replica.rows()[i] - expected));
+    mean_error = std::max(mean_error, std::abs(replicas.mean()[i] - expected));
   }
   const size_t at = 2 * (worker.value % kWorkers);
-  figures[at] = 1 + off;  // more than 0 shows that this worker has run
-  figures[at + 1] = mean_off;
+  figures[at] = 1 + error;  // more than 0 shows that this worker has run
+  figures[at + 1] = mean_error;
 }
 
 class AverageReal : public testing::TestWithParam<const char*> {};
 
-TEST_P(AverageReal, Workers_come_to_the_mean_of_what_they_began_with) {
+TEST_P(AverageReal, Workers_converge_to_the_mean_of_their_initial_values) {
   bench::Processes job;
   job.nodes = kNodes;
   job.workers = kWorkers;
@@ -67,7 +68,7 @@ TEST_P(AverageReal, Workers_come_to_the_mean_of_what_they_began_with) {
   job.average.outer_momentum = 0;
   job.work_on_replicas = work;
   const auto figures = bench::try_run(job);
-  ASSERT_EQ(figures.size(), kNodes) << "a node failed: its reason stands above";
+  ASSERT_EQ(figures.size(), kNodes) << "a node failed; see its output above";
   for (const auto& node : figures) {
     for (uint32_t w = 0; w < kWorkers; ++w) {
       EXPECT_GE(node[2 * w], 1);
@@ -86,8 +87,9 @@ INSTANTIATE_TEST_SUITE_P(Schemes, AverageReal,
                            return name;
                          });
 
-// Steps with which one worker alone gets to the optimum, 1, though it jumps over it each time.
-// figures: how far from there the worker ever was, and the mean at the end.
+// Takes steps that overshoot the optimum, 1, but with which a single worker would still converge.
+// Reports two figures per worker: its largest distance from the optimum, and the final distance of
+// the mean from it.
 void descend(WorkerPort& port, ReplicaSet& replicas, std::span<double> figures) {
   float& x = replicas.of(port.worker()).rows()[0];
   Random random(port.worker().value);
@@ -99,8 +101,8 @@ void descend(WorkerPort& port, ReplicaSet& replicas, std::span<double> figures) 
     for (uint32_t s = 0; s < 2 * kSteps; ++s) {
       if (random.chance(0.1)) port.sleep(microseconds(static_cast<int64_t>(random.below(3000))));
       x -= 1.5f * (x - 1);
-      const double off = std::abs(x - 1.0);
-      furthest = std::isfinite(off) ? std::max(furthest, off) : INFINITY;
+      const double error = std::abs(x - 1.0);
+      furthest = std::isfinite(error) ? std::max(furthest, error) : INFINITY;
       post(port, step);
     }
     post(port, idle);
@@ -119,11 +121,11 @@ TEST(AveragePushSumReal, A_worker_with_little_mass_does_not_diverge) {
   job.average.rule = parse_average("pushsum");
   job.work_on_replicas = descend;
   const auto figures = bench::try_run(job);
-  ASSERT_EQ(figures.size(), job.nodes) << "a node failed: its reason stands above";
+  ASSERT_EQ(figures.size(), job.nodes) << "a node failed; see its output above";
   for (const auto& node : figures) {
     for (uint32_t w = 0; w < kWorkers; ++w) {
-      EXPECT_GE(node[2 * w], 0.5) << "the first step of a worker that has run";
-      EXPECT_LT(node[2 * w], 1) << "it began so far away";
+      EXPECT_GE(node[2 * w], 0.5) << "the first step ends at distance 0.5";
+      EXPECT_LT(node[2 * w], 1) << "the worker started at distance 1";
       EXPECT_LT(node[2 * w + 1], 1e-3);
     }
   }

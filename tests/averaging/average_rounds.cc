@@ -20,10 +20,10 @@ void RoundsWatch::look(const std::vector<const Strategy*>& strategies) {
   for (uint32_t w = 0; w < parts_.size(); ++w) {
     const NeighbourRounds& at = *all[w / workers_per_node_];
     const auto& part = at.participation(WorkerId{w});
-    const uint64_t fresh = part.taken - parts_[w].taken;
+    const uint64_t new_records = part.taken - parts_[w].taken;
     const auto& recent = at.recent(WorkerId{w});
-    ASSERT_LE(fresh, recent.size()) << "rounds of worker " << w << " were not seen";
-    for (size_t i = recent.size() - fresh; i < recent.size(); ++i) {
+    ASSERT_LE(new_records, recent.size()) << "rounds of worker " << w << " were not seen";
+    for (size_t i = recent.size() - new_records; i < recent.size(); ++i) {
       EXPECT_TRUE(rounds_[recent[i].round].emplace(w, recent[i]).second) << "took part twice";
     }
     parts_[w] = part;
@@ -40,15 +40,15 @@ std::vector<uint32_t> RoundsWatch::cycles() const {
 }
 
 std::vector<Edge> RoundsWatch::used(uint32_t round) const {
-  std::set<Edge> edges, other;
+  std::set<Edge> edges, edges_of_higher_ends;
   for (const auto& [w, record] : rounds_.at(round)) {
     for (size_t i = 0; i < record.used.size(); ++i) {
       const uint32_t peer = graph_.neighbours[w][i];
       if (!record.used[i]) continue;
-      (w < peer ? edges : other).insert({std::min(w, peer), std::max(w, peer)});
+      (w < peer ? edges : edges_of_higher_ends).insert({std::min(w, peer), std::max(w, peer)});
     }
   }
-  EXPECT_EQ(edges, other) << "the ends of an edge disagree in round " << round;
+  EXPECT_EQ(edges, edges_of_higher_ends) << "the ends of an edge disagree in round " << round;
   return {edges.begin(), edges.end()};
 }
 

@@ -48,18 +48,18 @@ void expect_nothing_lost(const Trial& trial) {
   }
   const Result result = run(trial);
   ASSERT_TRUE(result.outcome.finished) << trial.seed << " " << result.outcome.stuck_reason;
-  const double wanted = sum / trial.workers();
+  const double expected = sum / trial.workers();
   for (size_t i = 0; i < trial.floats; ++i) {
-    EXPECT_NEAR(result.mean(i), wanted, 1e-5 * wanted + 1e-6) << trial.seed;
-    EXPECT_NEAR(result.means.back()[i], wanted, 1e-5 * wanted + 1e-6) << trial.seed;
+    EXPECT_NEAR(result.mean(i), expected, 1e-5 * expected + 1e-6) << trial.seed;
+    EXPECT_NEAR(result.means.back()[i], expected, 1e-5 * expected + 1e-6) << trial.seed;
   }
 }
 
-TEST_P(AverageRoundsLoss, Workers_with_unequal_work_come_to_the_end_of_each_pass) {
+TEST_P(AverageRoundsLoss, Workers_with_unequal_work_finish_without_losing_updates) {
   for (uint64_t seed = 1; seed <= 200; ++seed) expect_nothing_lost(rounds_trial(GetParam(), seed));
 }
 
-TEST_P(AverageRoundsLoss, Messages_that_come_twice_or_cut_off_change_nothing) {
+TEST_P(AverageRoundsLoss, Repeated_or_truncated_messages_do_not_change_the_mean) {
   for (uint64_t seed = 1; seed <= 200; ++seed) {
     Trial trial = rounds_trial(GetParam(), seed);
     Random random(seed);
@@ -69,9 +69,9 @@ TEST_P(AverageRoundsLoss, Messages_that_come_twice_or_cut_off_change_nothing) {
         const bool over_a_link = sends[i].stream.number > 0;
         if (over_a_link && random.chance(0.2)) sends.push_back(Outbox::Send(sends[i]));
         if (random.chance(0.1)) {
-          Outbox::Send half = sends[i];
-          half.body = half.body.slice(0, half.body.size() / 2);
-          sends.push_back(std::move(half));
+          Outbox::Send truncated = sends[i];
+          truncated.body = truncated.body.slice(0, truncated.body.size() / 2);
+          sends.push_back(std::move(truncated));
         }
       }
     };
@@ -79,7 +79,7 @@ TEST_P(AverageRoundsLoss, Messages_that_come_twice_or_cut_off_change_nothing) {
   }
 }
 
-TEST_P(AverageRoundsLoss, Lost_links_frozen_nodes_and_cuts_delay_and_lose_nothing) {
+TEST_P(AverageRoundsLoss, Network_faults_and_frozen_nodes_lose_no_updates) {
   for (uint64_t seed = 1; seed <= 200; ++seed) {
     Trial trial = rounds_trial(GetParam(), seed);
     sim::SwizzleOptions options;

@@ -39,11 +39,12 @@ std::function<void(std::vector<Outbox::Send>&, size_t)> doubling(uint64_t seed) 
             {send.to, send.kind, send.body.slice(0, random.below(send.body.size())), send.stream});
       }
     }
-    // Links keep the order of messages, so an old one can only be repeated by its own node.
+    // An old message must be repeated by the node that sent it, so it is repeated only when the
+    // same worker sends again.
     if (first < end && !memory->old.empty() && random.chance(0.3)) {
-      Reader reader(memory->old.back().body), now(sends[first].body);
+      Reader reader(memory->old.back().body), current(sends[first].body);
       const auto from = reader.get<PeerHead>().from;
-      if (sends[first].kind >= Kind::mix && now.get<PeerHead>().from == from) {
+      if (sends[first].kind >= Kind::mix && current.get<PeerHead>().from == from) {
         sends.push_back(memory->old.back());
         memory->old.pop_back();
       }
@@ -67,17 +68,17 @@ double drift_of_the_mean(Trial& trial, Result* kept) {
   double most = 0;
   for (uint32_t pass = 0; pass < trial.passes; ++pass) {
     for (size_t i = 0; i < trial.floats; ++i) {
-      double wanted = 0, size = 0;
+      double expected = 0, magnitude = 0;
       for (uint32_t w = 0; w < trial.workers(); ++w) {
         const uint32_t steps = trial.steps_of ? trial.steps_of(WorkerId{w}) : trial.steps;
         for (uint32_t s = 0; s < steps * (pass + 1); ++s) {
-          wanted += added(WorkerId{w}, s, i);
-          size += std::abs(added(WorkerId{w}, s, i));
+          expected += added(WorkerId{w}, s, i);
+          magnitude += std::abs(added(WorkerId{w}, s, i));
         }
       }
-      const double mean = wanted / trial.workers();
-      if (size > 0)
-        most = std::max(most, std::abs(result.means[pass][i] - mean) * trial.workers() / size);
+      const double mean = expected / trial.workers();
+      if (magnitude > 0)
+        most = std::max(most, std::abs(result.means[pass][i] - mean) * trial.workers() / magnitude);
     }
   }
   return most;
@@ -93,10 +94,10 @@ void drop_links(Trial& trial, Random& random) {
 }
 
 Consensus consensus_of(Trial trial) {
-  const auto wanted = mean_of(scattered_starts(trial));
+  const auto expected = mean_of(scattered_starts(trial));
   const Result result = run(trial);
   EXPECT_TRUE(result.outcome.finished) << trial.seed << " " << result.outcome.stuck_reason;
-  return {result.furthest_from(wanted), result.furthest_from(mean_of(result.values))};
+  return {result.furthest_from(expected), result.furthest_from(mean_of(result.values))};
 }
 
 TwoByHand::TwoByHand(const char* rule) {

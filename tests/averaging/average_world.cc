@@ -26,9 +26,9 @@ struct Job {
 };
 
 // Measures what a state machine sends, and lets Trial::meddle change it.
-class Meddled : public StateMachine {
+class SendInterceptor : public StateMachine {
  public:
-  Meddled(std::unique_ptr<StateMachine> inner, Job& job, NodeId self)
+  SendInterceptor(std::unique_ptr<StateMachine> inner, Job& job, NodeId self)
       : inner_(std::move(inner)), job_(job), self_(self) {}
 
   void on(Event& event, Instant now, Outbox& out) override {
@@ -130,8 +130,8 @@ class Program {
     port_.call(c);
   }
 
-  // Runs `wait`, during which the engine must leave a borrowed model alone. NaN reveals a read, but
-  // hides an addition, so it is not always used.
+  // Runs `wait`, during which the engine must not touch a borrowed model. Filling the model with
+  // NaN reveals a read but hides an addition, so `with_nan` is not always set.
   template <class F>
   void guarded(bool with_nan, F&& wait) {
     if (!is_borrowed()) return wait();
@@ -209,7 +209,7 @@ AverageOptions options_of(const Trial& trial) {
   return options;
 }
 
-// `parts` consecutive arrays, of which some may be empty.
+// Splits `all` into `parts` consecutive arrays, of which some may be empty.
 std::vector<std::span<float>> cut_into(uint32_t parts, std::span<float> all) {
   std::vector<std::span<float>> arrays;
   for (size_t i = 0; i < parts; ++i) {
@@ -230,10 +230,11 @@ std::unique_ptr<ReplicaSet> make_replicas(Job& job, const Place& place) {
     }
     return std::make_unique<ReplicaSet>(std::move(memory), place, options_of(trial));
   }
-  // One row, or rows of one number, so that all numbers are contiguous.
-  const bool many = trial.options.rule.merges();
-  TableSpec spec{
-      .name = "x", .rows = many ? trial.floats : 1, .row_length = many ? 1 : trial.floats};
+  // The table has either one row or rows of one number, so that all numbers are contiguous.
+  const bool has_many_rows = trial.options.rule.merges();
+  TableSpec spec{.name = "x",
+                 .rows = has_many_rows ? trial.floats : 1,
+                 .row_length = has_many_rows ? 1 : trial.floats};
   if (trial.options.merge.rule == MergePlan::Rule::adagrad)
     spec = {"x", trial.floats / 2, 2, 1, {}};
   return std::make_unique<ReplicaSet>(trial.tables.empty() ? std::vector{spec} : trial.tables,
@@ -251,7 +252,7 @@ void resume(const Trial& trial, ReplicaSet& set, AverageStateMachine& machine) {
   machine.resume(trial.resumes_state ? &fields : nullptr);
 }
 
-// The worker's model, as the strategy has it.
+// Returns the worker's values, divided by their masses if the strategy has any.
 std::vector<float> model_of(const ReplicaSet& set, const Strategy& strategy, WorkerId worker) {
   const std::span<const float> values = set.of(worker).values();
   const std::span<const double> masses = strategy.masses(worker);
@@ -308,7 +309,7 @@ Result run(const Trial& trial) {
     job.machines.push_back(machine.get());
     auto core = std::make_unique<NodeCore>(NodeId{n});
     core->add(StateMachineId::average,
-              std::make_unique<Meddled>(std::move(machine), job, NodeId{n}));
+              std::make_unique<SendInterceptor>(std::move(machine), job, NodeId{n}));
     world.add_node(std::move(core), [&job, n](WorkerPort& port) { Program(port, job, n).run(); });
     membership.members.push_back({NodeId{n}, "sim", trial.workers_per_node, place.first_worker()});
   }

@@ -6,8 +6,8 @@ import pytest
 
 
 def graph():
-    """Each relation turns the ring of entities by a number of steps."""
-    # With only a thousand facts four nodes learn 2 % less (docs/reference/steps.md).
+    """The entities form a ring, and each relation links those that are a fixed distance apart."""
+    # The graph is this large because with only a thousand facts, four nodes are 2 % worse than one.
     facts = [f"e{i}\tby{by}\te{(i + by) % 600}\n" for i in range(600) for by in range(1, 13)]
     random.Random(1).shuffle(facts)
     return "".join(facts)
@@ -24,7 +24,8 @@ def table():
     return "".join(lines)
 
 
-# Settings, the metric, whether it rises, and how much worse four nodes may be.
+# For each job: its settings, its metric, whether higher is better, and the fraction by which four
+# nodes may be worse than one.
 JOBS = {
     "mf": (["data.examples=100000", "data.users=1000", "data.items=500"], "rmse", False, 0.01),
     "linear": (["model.kind=linear", "data.examples=50000", "data.features=1000"], "log_loss",
@@ -40,8 +41,8 @@ JOBS = {
 
 
 @pytest.mark.parametrize("name", JOBS)
-def test_four_nodes_learn_what_one_does(hemiola, name):
-    settings, metric, rises, allowed = JOBS[name]
+def test_four_nodes_reach_the_quality_of_one(hemiola, name):
+    settings, metric, higher_is_better, allowed = JOBS[name]
     hemiola.write("graph.tsv", graph())
     hemiola.write("table.csv", table())
     hemiola.write("empty.toml", "")
@@ -55,12 +56,13 @@ def test_four_nodes_learn_what_one_does(hemiola, name):
             assert done.returncode == 0, done.stderr
             values.append(hemiola.summary(out)["final"]["metrics"][metric])
         reached[nodes] = sum(values) / len(values)
-    worse = (reached["1"] / reached["4"] if rises else reached["4"] / reached["1"]) - 1
+    worse = (reached["1"] / reached["4"] if higher_is_better
+             else reached["4"] / reached["1"]) - 1
     assert worse < allowed, reached
 
 
-def alike_features():
-    """Thirty features that say nearly the same."""
+def correlated_features():
+    """Examples in LIBSVM format with thirty strongly correlated features."""
     draw = random.Random(3)
     weights = [draw.gauss(0, 0.5) for _ in range(30)]
     lines = []
@@ -73,10 +75,10 @@ def alike_features():
 
 
 @pytest.mark.parametrize("data", ["clicks", "alike"])
-def test_a_linear_model_does_not_swing_when_many_weights_correct_the_same_error(hemiola, data):
+def test_a_linear_model_does_not_oscillate_when_many_weights_correct_the_same_error(hemiola, data):
     settings = (["data.generator=clicks", "data.examples=1000000", "data.features=100000"]
                 if data == "clicks" else
-                ["data.kind=libsvm", "data.train=" + hemiola.write("alike", alike_features())])
+                ["data.kind=libsvm", "data.train=" + hemiola.write("alike", correlated_features())])
     worst = {}
     for nodes in ("1", "16"):
         done = hemiola.run("sim", hemiola.write("empty.toml", ""), "model.kind=linear", *settings,
@@ -86,7 +88,8 @@ def test_a_linear_model_does_not_swing_when_many_weights_correct_the_same_error(
     assert worst["16"] < 1.02 * worst["1"]
 
 
-def test_the_smaller_side_of_ratings_travels(hemiola):
+def test_having_more_items_than_users_costs_neither_traffic_nor_quality(hemiola):
+    """The smaller of the two factor matrices should be the one that moves between the nodes."""
     def run(users, items, nodes):
         out = f"{users}-{nodes}"
         done = hemiola.run("sim", hemiola.job, "data.examples=400000", f"data.users={users}",

@@ -15,7 +15,7 @@ def ratings_job(hemiola, name, text, more=""):
     return hemiola.write("data.toml", f'[data]\nkind = "ratings"\ntrain = "{name}"\n{more}')
 
 
-def test_unknown_key_with_the_nearest_name(hemiola):
+def test_an_unknown_key_is_reported_with_the_nearest_name(hemiola):
     job = hemiola.write("a.toml", '[sync]\nschem = "bsp"\n')
     assert hemiola.refused("train", job) == (
         f"unknown key `sync.schem` in {job}:2: did you mean `sync.scheme`?")
@@ -43,39 +43,41 @@ def test_broken_toml(hemiola):
     assert hemiola.refused("train", job).startswith(f"{job}:2 is not TOML: ")
 
 
-def test_unknown_scheme_lists_those_that_exist(hemiola):
-    said = hemiola.refused("train", hemiola.job, "sync.scheme=allredoce")
-    assert "allredoce" in said and "essp(N)" in said and "async" in said and "gossip" in said
+def test_an_unknown_scheme_is_rejected_with_the_valid_choices(hemiola):
+    message = hemiola.refused("train", hemiola.job, "sync.scheme=allredoce")
+    assert "allredoce" in message and "essp(N)" in message and "async" in message \
+        and "gossip" in message
 
 
-def test_a_scheme_of_averages_says_how_it_is_written(hemiola):
-    said = hemiola.refused("train", hemiola.job, "sync.scheme=groups(4, 5)")
-    assert said.endswith("write groups(M) or groups(M, S) with 1 < S <= M, or groups")
-    said = hemiola.refused("train", hemiola.job, "sync.scheme=gossip", "sync.placement=intent")
-    assert said == ('`sync.placement` in the command line is only for sync.scheme = "shared", '
+def test_invalid_settings_of_an_averaging_scheme_are_explained(hemiola):
+    message = hemiola.refused("train", hemiola.job, "sync.scheme=groups(4, 5)")
+    assert message.endswith("write groups(M) or groups(M, S) with 1 < S <= M, or groups")
+    message = hemiola.refused("train", hemiola.job, "sync.scheme=gossip", "sync.placement=intent")
+    assert message == ('`sync.placement` in the command line is only for sync.scheme = "shared", '
                     '"bsp", "ssp", "essp" or "async", but that is "gossip"; leave it out')
-    said = hemiola.refused("train", hemiola.job, "sync.scheme=gossip", "sync.topology=file(edges)",
-                           "--nodes", "2")
-    assert "cannot read edges, which sync.topology names" in said
+    message = hemiola.refused("train", hemiola.job, "sync.scheme=gossip",
+                              "sync.topology=file(edges)", "--nodes", "2")
+    assert "cannot read edges, which sync.topology names" in message
 
 
-def test_a_codec_that_does_not_fit_says_what_does(hemiola):
-    said = hemiola.refused("train", hemiola.job, "sync.compress=bf16")
-    assert 'sync.scheme = "shared" has only one node' in said
-    said = hemiola.refused("train", hemiola.job, "sync.compress=topk(0.1)", "--nodes", "2")
-    assert "none, bf16, quantise(2), quantise(4) or quantise(8), not as" in said
+def test_an_unsuitable_codec_is_rejected_with_the_reason_or_the_valid_choices(hemiola):
+    message = hemiola.refused("train", hemiola.job, "sync.compress=bf16")
+    assert 'sync.scheme = "shared" has only one node' in message
+    message = hemiola.refused("train", hemiola.job, "sync.compress=topk(0.1)", "--nodes", "2")
+    assert "none, bf16, quantise(2), quantise(4) or quantise(8), not as" in message
 
 
-def test_unknown_placement_and_sampling_list_those_that_exist(hemiola):
-    said = hemiola.refused("train", hemiola.job, "sync.placement=moving")
-    assert "`moving`" in said and "relocate" in said and "intent" in said
-    said = hemiola.refused("train", hemiola.job, "sync.sampling=random")
-    assert "`random`" in said and "independent" in said and "pool(U, G)" in said
+def test_an_unknown_placement_or_sampling_is_rejected_with_the_valid_choices(hemiola):
+    message = hemiola.refused("train", hemiola.job, "sync.placement=moving")
+    assert "`moving`" in message and "relocate" in message and "intent" in message
+    message = hemiola.refused("train", hemiola.job, "sync.sampling=random")
+    assert "`random`" in message and "independent" in message and "pool(U, G)" in message
 
 
-def test_strict_and_rows_that_move_do_not_go_together(hemiola):
-    said = hemiola.refused("train", hemiola.job, "sync.scheme=bsp strict", "sync.placement=intent")
-    assert said.startswith('`bsp strict` needs placement "static", but it is "intent"')
+def test_strict_bsp_requires_static_placement(hemiola):
+    message = hemiola.refused("train", hemiola.job, "sync.scheme=bsp strict",
+                              "sync.placement=intent")
+    assert message.startswith('`bsp strict` needs placement "static", but it is "intent"')
 
 
 def graph_job(hemiola, train, more=""):
@@ -86,16 +88,17 @@ def graph_job(hemiola, train, more=""):
 
 @pytest.mark.parametrize("nodes", ["1", "3"])
 @pytest.mark.parametrize("line", ["a\tr", "a", "a\tr\tb\tc", "\tr\tb", "a\t\tb", "a\tr\t"])
-def test_broken_triple_with_file_and_number(hemiola, line, nodes):
-    said = hemiola.refused("train", graph_job(hemiola, f"a\tr\tb\n{line}\n"), "--nodes", nodes,
-                           "--quiet")
-    assert "train.tsv:2: expected `head TAB relation TAB tail`, found `" in said
+def test_a_malformed_triple_is_reported_with_its_file_and_line(hemiola, line, nodes):
+    message = hemiola.refused("train", graph_job(hemiola, f"a\tr\tb\n{line}\n"), "--nodes", nodes,
+                              "--quiet")
+    assert "train.tsv:2: expected `head TAB relation TAB tail`, found `" in message
 
 
-def test_broken_triple_of_a_test_set(hemiola):
+def test_a_malformed_triple_in_the_test_set_is_reported(hemiola):
     hemiola.write("test.tsv", "a\tr\tb\n\nb\tr\n")
-    said = hemiola.refused("train", graph_job(hemiola, "a\tr\tb\n", 'test = "test.tsv"'), "--quiet")
-    assert "test.tsv:3: expected" in said
+    message = hemiola.refused("train", graph_job(hemiola, "a\tr\tb\n", 'test = "test.tsv"'),
+                              "--quiet")
+    assert "test.tsv:3: expected" in message
 
 
 @pytest.mark.parametrize("text", ["", "\n\n"])
@@ -103,16 +106,16 @@ def test_graph_without_triples(hemiola, text):
     assert "train.tsv" in hemiola.refused("train", graph_job(hemiola, text), "--quiet")
 
 
-def test_missing_set_of_triples(hemiola):
+def test_a_missing_validation_or_test_set_of_a_graph_is_reported(hemiola):
     job = graph_job(hemiola, "a\tr\tb\n", 'valid = "none.tsv"')
-    said = hemiola.refused("train", job, "--quiet")
-    assert "none.tsv" in said and "No such file" in said
-    said = hemiola.refused("train", graph_job(hemiola, "a\tr\tb\n"), "train.evaluate_on=test",
-                           "data.hold_out=0")
-    assert said == 'train.evaluate_on = "test" needs `data.test`, which is missing'
+    message = hemiola.refused("train", job, "--quiet")
+    assert "none.tsv" in message and "No such file" in message
+    message = hemiola.refused("train", graph_job(hemiola, "a\tr\tb\n"), "train.evaluate_on=test",
+                              "data.hold_out=0")
+    assert message == 'train.evaluate_on = "test" needs `data.test`, which is missing'
 
 
-def test_graph_settings_that_cannot_be(hemiola):
+def test_invalid_knowledge_graph_settings_are_rejected(hemiola):
     job = graph_job(hemiola, "a\tr\tb\n")
     assert '"complex", "distmult", "transe", "rotate" or "rescal"' in hemiola.refused(
         "train", job, "model.scorer=conve")
@@ -137,24 +140,24 @@ def test_text_without_a_word_that_is_common_enough(hemiola):
     assert "text.txt" in hemiola.refused("train", text_job(hemiola, "a b c\n"), "--quiet")
 
 
-def test_broken_questions_about_words(hemiola):
+def test_malformed_or_missing_analogy_and_similarity_files_are_reported(hemiola):
     words = "a b c d " * 20
     hemiola.write("q.txt", ": section\na b c d\na b c\n")
-    said = hemiola.refused("train", text_job(hemiola, words, 'analogies = "q.txt"'), "--quiet")
-    assert "q.txt:3: " in said
+    message = hemiola.refused("train", text_job(hemiola, words, 'analogies = "q.txt"'), "--quiet")
+    assert "q.txt:3: " in message
     hemiola.write("s.txt", "a b 7\na b x\n")
-    said = hemiola.refused("train", text_job(hemiola, words, 'similarity = "s.txt"'), "--quiet")
-    assert "s.txt:2: " in said
-    said = hemiola.refused("train", text_job(hemiola, words, 'similarity = "n*.txt"'), "--quiet")
-    assert "n*.txt" in said
+    message = hemiola.refused("train", text_job(hemiola, words, 'similarity = "s.txt"'), "--quiet")
+    assert "s.txt:2: " in message
+    message = hemiola.refused("train", text_job(hemiola, words, 'similarity = "n*.txt"'), "--quiet")
+    assert "n*.txt" in message
 
 
-def test_data_set_that_is_not_known_or_cannot_be_written(hemiola):
+def test_an_unknown_data_set_or_an_unwritable_destination_is_reported(hemiola):
     assert hemiola.refused("data", "wordnt") == (
         "unknown data set `wordnt`: did you mean `wordnet`?")
     hemiola.write("file", "")
-    said = hemiola.refused("data", "wordnet", "--out", "file/x")
-    assert "file/x" in said or "apt-get install wordnet-base" in said
+    message = hemiola.refused("data", "wordnet", "--out", "file/x")
+    assert "file/x" in message or "apt-get install wordnet-base" in message
 
 
 def test_missing_job_file(hemiola):
@@ -165,15 +168,15 @@ def test_missing_job_file(hemiola):
 @pytest.mark.parametrize("nodes", ["1", "4"])
 def test_missing_data_file_is_reported_once(hemiola, nodes):
     job = hemiola.write("a.toml", '[data]\nkind = "ratings"\ntrain = "none.tsv"\n')
-    said = hemiola.refused("train", job, "--nodes", nodes, "--quiet")
-    assert "none.tsv" in said and "No such file" in said
+    message = hemiola.refused("train", job, "--nodes", nodes, "--quiet")
+    assert "none.tsv" in message and "No such file" in message
 
 
 @pytest.mark.parametrize("nodes", ["1", "4"])
-def test_broken_line_with_file_and_number(hemiola, nodes):
+def test_a_malformed_rating_is_reported_with_its_file_and_line(hemiola, nodes):
     job = ratings_job(hemiola, "r.tsv", "1\t1\t5\n1\t2\t4\n2\t3\tx\n")
-    said = hemiola.refused("train", job, "--nodes", nodes, "--quiet")
-    assert f"{hemiola.folder}/r.tsv:3: " in said
+    message = hemiola.refused("train", job, "--nodes", nodes, "--quiet")
+    assert f"{hemiola.folder}/r.tsv:3: " in message
 
 
 def test_broken_libsvm_line(hemiola):
@@ -186,8 +189,8 @@ def test_broken_libsvm_line(hemiola):
 def test_truncated_gz(hemiola):
     whole = gzip.compress(b"".join(b"%d\t%d\t3\n" % (i % 97, i % 89) for i in range(50_000)))
     job = ratings_job(hemiola, "r.tsv.gz", whole[: len(whole) // 2])
-    said = hemiola.refused("train", job, "--quiet")
-    assert "r.tsv.gz" in said
+    message = hemiola.refused("train", job, "--quiet")
+    assert "r.tsv.gz" in message
 
 
 def test_empty_file(hemiola):
@@ -195,34 +198,34 @@ def test_empty_file(hemiola):
     assert "r.tsv" in hemiola.refused("train", job, "--quiet")
 
 
-def test_fold_that_is_not_there(hemiola):
+def test_a_test_fold_that_does_not_occur_in_the_data_is_rejected(hemiola):
     job = ratings_job(hemiola, "r.tsv", "1\t1\t5\t1\n1\t2\t4\t2\n",
                       "fold_column = 4\ntest_fold = 7\n")
     assert "r.tsv" in hemiola.refused("train", job, "--quiet")
 
 
-def test_model_and_data_that_do_not_go_together(hemiola):
-    said = hemiola.refused("train", hemiola.job, "model.kind=linear")
-    assert said == ('model.kind = "linear" learns from sparse examples, but data.generator is '
+def test_a_model_that_does_not_match_the_kind_of_data_is_rejected(hemiola):
+    message = hemiola.refused("train", hemiola.job, "model.kind=linear")
+    assert message == ('model.kind = "linear" learns from sparse examples, but data.generator is '
                     '"ratings"')
 
 
-def test_table_that_is_not_there(hemiola):
-    said = hemiola.refused("train", hemiola.job, "sync.tables.itmes=ssp(1)", "--quiet")
-    assert "`itmes`" in said and "`factors`" in said
+def test_an_unknown_table_is_rejected_with_the_valid_choices(hemiola):
+    message = hemiola.refused("train", hemiola.job, "sync.tables.itmes=ssp(1)", "--quiet")
+    assert "`itmes`" in message and "`factors`" in message
 
 
 @pytest.mark.parametrize("nodes", ["1", "4"])
 def test_divergence_is_reported_with_the_remedy(hemiola, nodes):
-    said = hemiola.refused("train", hemiola.job, "train.optimizer=sgd", "train.learning_rate=1e6",
-                           "--nodes", nodes, "--quiet")
-    assert "rate" in said
+    message = hemiola.refused("train", hemiola.job, "train.optimizer=sgd",
+                              "train.learning_rate=1e6", "--nodes", nodes, "--quiet")
+    assert "rate" in message
 
 
 def test_folder_that_cannot_be_written(hemiola):
     hemiola.write("file", "")
-    said = hemiola.refused("train", hemiola.job, "--out", "file/run", "--quiet")
-    assert "file/run" in said
+    message = hemiola.refused("train", hemiola.job, "--out", "file/run", "--quiet")
+    assert "file/run" in message
 
 
 @pytest.mark.parametrize("words", [[], ["trian"], ["train"], ["train", "a", "--nodes", "x"],
@@ -232,13 +235,13 @@ def test_usage_errors_have_status_2(hemiola, words):
     assert done.returncode == 2 and done.stderr and not done.stdout
 
 
-def launched(rank, size, port):
+def torchrun_env(rank, size, port):
     return {"RANK": str(rank), "WORLD_SIZE": str(size), "LOCAL_RANK": str(rank),
             "MASTER_ADDR": "127.0.0.1", "MASTER_PORT": str(port)}
 
 
 def rendezvous_port(port):
-    """torchrun keeps MASTER_PORT for itself."""
+    """The nodes meet at the port after MASTER_PORT, which torchrun uses itself."""
     return port + 1
 
 
@@ -247,61 +250,61 @@ def test_port_in_use(hemiola):
     with socket.socket() as other:
         other.bind(("127.0.0.1", rendezvous_port(port)))
         other.listen()
-        said = hemiola.refused("train", hemiola.job, "--quiet", env=launched(0, 2, port))
-    assert str(rendezvous_port(port)) in said and "in use" in said
+        message = hemiola.refused("train", hemiola.job, "--quiet", env=torchrun_env(0, 2, port))
+    assert str(rendezvous_port(port)) in message and "in use" in message
 
 
 def test_node_that_never_arrives(hemiola):
-    said = hemiola.refused("train", hemiola.job, "cluster.join_timeout_s=1", "--quiet",
-                           env=launched(0, 2, free_port()), status=75)
-    assert "node 1 never arrived" in said
+    message = hemiola.refused("train", hemiola.job, "cluster.join_timeout_s=1", "--quiet",
+                              env=torchrun_env(0, 2, free_port()), status=75)
+    assert "node 1 never arrived" in message
 
 
-def test_launcher_that_tells_too_little(hemiola):
-    env = launched(0, 2, free_port())
+def test_a_missing_launcher_variable_is_named(hemiola):
+    env = torchrun_env(0, 2, free_port())
     del env["MASTER_ADDR"]
     assert "MASTER_ADDR" in hemiola.refused("train", hemiola.job, env=env)
 
 
-def secret(hemiola, mode=0o600):
+def secret_setting(hemiola, mode=0o600):
     path = hemiola.write("secret", "0123456789abcdef0123456789abcdef\n")
     os.chmod(path, mode)
     return f"cluster.secret_file={path}"
 
 
-def test_nodes_of_different_jobs(hemiola):
+def test_a_node_with_different_settings_is_rejected(hemiola):
     port = free_port()
-    first = hemiola.start("train", hemiola.job, "--quiet", secret(hemiola),
-                          env=launched(0, 2, port))
+    first = hemiola.start("train", hemiola.job, "--quiet", secret_setting(hemiola),
+                          env=torchrun_env(0, 2, port))
     try:
-        said = hemiola.refused("train", hemiola.job, "--quiet", secret(hemiola),
-                               "train.epochs=9", env=launched(1, 2, port))
-        assert "train.epochs = 9" in said and "train.epochs = 4" in said
+        message = hemiola.refused("train", hemiola.job, "--quiet", secret_setting(hemiola),
+                                  "train.epochs=9", env=torchrun_env(1, 2, port))
+        assert "train.epochs = 9" in message and "train.epochs = 4" in message
     finally:
         end(first)
 
 
 def test_node_without_the_secret(hemiola):
     port = free_port()
-    first = hemiola.start("train", hemiola.job, "--quiet", secret(hemiola),
-                          env=launched(0, 2, port))
+    first = hemiola.start("train", hemiola.job, "--quiet", secret_setting(hemiola),
+                          env=torchrun_env(0, 2, port))
     try:
-        said = hemiola.refused("train", hemiola.job, "--quiet", "cluster.join_timeout_s=1",
-                               env=launched(1, 2, port))
-        assert "secret" in said
+        message = hemiola.refused("train", hemiola.job, "--quiet", "cluster.join_timeout_s=1",
+                                  env=torchrun_env(1, 2, port))
+        assert "secret" in message
     finally:
         end(first)
 
 
-def test_secret_that_others_may_read(hemiola):
-    said = hemiola.refused("train", hemiola.job, secret(hemiola, 0o644),
-                           env=launched(0, 2, free_port()))
-    assert "chmod 600" in said
+def test_a_secret_file_that_other_users_can_read_is_rejected(hemiola):
+    message = hemiola.refused("train", hemiola.job, secret_setting(hemiola, 0o644),
+                              env=torchrun_env(0, 2, free_port()))
+    assert "chmod 600" in message
 
 
-def test_strangers_on_the_port_do_not_disturb_a_job(hemiola):
+def test_garbage_sent_to_the_rendezvous_port_does_not_disturb_a_job(hemiola):
     port = free_port()
-    first = hemiola.start("train", hemiola.job, "--quiet", env=launched(0, 2, port))
+    first = hemiola.start("train", hemiola.job, "--quiet", env=torchrun_env(0, 2, port))
     second = None
     try:
         def connected():
@@ -316,8 +319,8 @@ def test_strangers_on_the_port_do_not_disturb_a_job(hemiola):
             try:
                 stranger.sendall(bytes_)
             except OSError:
-                pass  # refused already
-        second = hemiola.start("train", hemiola.job, "--quiet", env=launched(1, 2, port))
+                pass  # the node has already closed the connection
+        second = hemiola.start("train", hemiola.job, "--quiet", env=torchrun_env(1, 2, port))
         assert second.wait(timeout=60) == 0, second.stderr.read()
         assert first.wait(timeout=60) == 0, first.stderr.read()
         for stranger in strangers:
@@ -350,19 +353,19 @@ def train_with_limit(hemiola, kind, limit, nodes):
                         f"--nodes={nodes}", "--workers=1",
                         preexec_fn=lambda: resource.setrlimit(kind, (limit, limit)))
     try:
-        said = run.communicate(timeout=50)[1]
-        return run.returncode, said
+        stderr = run.communicate(timeout=50)[1]
+        return run.returncode, stderr
     finally:
         end(run)
 
 
 @pytest.mark.parametrize("nodes", [1, 3])
 def test_with_too_few_file_descriptors_a_run_names_the_limit(hemiola, nodes):
-    ends = [train_with_limit(hemiola, resource.RLIMIT_NOFILE, limit, nodes)
+    results = [train_with_limit(hemiola, resource.RLIMIT_NOFILE, limit, nodes)
             for limit in range(8, 34, 2)]
-    assert (ends[0][0], ends[-1][0]) == (1, 0), ends
-    for status, said in ends:
-        assert status == 0 or (status == 1 and "ulimit -n" in said.splitlines()[-1]), said
+    assert (results[0][0], results[-1][0]) == (1, 0), results
+    for status, stderr in results:
+        assert status == 0 or (status == 1 and "ulimit -n" in stderr.splitlines()[-1]), stderr
 
 
 @pytest.mark.parametrize("nodes", [1, 2])
@@ -370,5 +373,5 @@ def test_with_too_little_address_space_a_run_names_the_limit(hemiola, nodes):
     if train_with_limit(hemiola, resource.RLIMIT_AS, 4 << 30, nodes)[0] != 0:
         pytest.skip("this build, for example with a sanitizer, cannot run under `ulimit -v`")
     for megabytes in range(30, 80, 5):
-        status, said = train_with_limit(hemiola, resource.RLIMIT_AS, megabytes << 20, nodes)
-        assert status == 0 or (status in (1, 75) and "ulimit -v" in said), (megabytes, said)
+        status, stderr = train_with_limit(hemiola, resource.RLIMIT_AS, megabytes << 20, nodes)
+        assert status == 0 or (status in (1, 75) and "ulimit -v" in stderr), (megabytes, stderr)

@@ -13,13 +13,12 @@ import pytest
 from conftest import EVENTS, alive, end, free_port, nodes_of, time_limit, wait_until
 
 SCHEMES = ["bsp", "bsp strict", "ssp(3)", "essp(3)", "async"]
-AVERAGES = ["allreduce", "local(4)", "outer(4)", "diloco(4)", "groups(2, 2)", "gossip", "pushsum",
-            "consensus", "backup_workers"]
+AVERAGING_SCHEMES = ["allreduce", "local(4)", "outer(4)", "diloco(4)", "groups(2, 2)",
+                     "gossip", "pushsum", "consensus", "backup_workers"]
 LONG = ["train.epochs=1000000", "data.examples=200000", "--quiet"]
 
 
-def trains(hemiola):
-    """The first epoch is behind."""
+def has_finished_an_epoch(hemiola):
     return hemiola.epochs_done() > 0
 
 
@@ -39,8 +38,8 @@ def test_a_run_shows_its_settings_its_epochs_its_quality_and_where_the_summary_i
     assert "\x1b" not in done.stdout
 
 
-@pytest.mark.parametrize("scheme", AVERAGES)
-def test_replicas_learn_and_agree_under_every_scheme_of_averages(hemiola, scheme):
+@pytest.mark.parametrize("scheme", AVERAGING_SCHEMES)
+def test_replicas_learn_and_agree_under_every_averaging_scheme(hemiola, scheme):
     done = hemiola.train("sync.scheme=" + scheme, "--nodes", "2", "--workers", "2")
     summary = hemiola.summary()
     epochs = summary["epochs"]
@@ -71,20 +70,20 @@ def test_the_summary_has_every_key_and_the_history_a_line_per_epoch(hemiola):
 
 
 @pytest.mark.parametrize("nodes", ["1", "2"])
-def test_json_is_all_that_stands_on_standard_output(hemiola, nodes):
+def test_with_json_the_standard_output_holds_only_the_summary(hemiola, nodes):
     done = hemiola.train("--json", "--nodes", nodes)
     assert json.loads(done.stdout) == hemiola.summary()
     assert "epoch 4/4" in done.stderr
 
 
 @pytest.mark.parametrize("nodes", ["1", "2"])
-def test_quiet_says_nothing(hemiola, nodes):
+def test_a_quiet_run_prints_nothing(hemiola, nodes):
     done = hemiola.train("--quiet", "--nodes", nodes)
     assert done.stdout == "" and done.stderr == ""
 
 
 @pytest.mark.parametrize("env,bold", [({}, True), ({"NO_COLOR": "1"}, False)])
-def test_on_a_terminal_there_is_one_live_line_and_colour_unless_it_is_unwanted(hemiola, env, bold):
+def test_a_terminal_gets_a_progress_line_and_colour_unless_no_color_is_set(hemiola, env, bold):
     ours, theirs = pty.openpty()
     process = subprocess.Popen(
         [hemiola.program, "train", hemiola.job, "data.examples=400000", "train.epochs=60"],
@@ -111,22 +110,22 @@ def test_on_a_terminal_there_is_one_live_line_and_colour_unless_it_is_unwanted(h
 @pytest.mark.slow
 @pytest.mark.quick
 def test_four_nodes_reach_the_quality_of_one_under_every_scheme(hemiola, scheme, model):
-    job, measure = [], "rmse"
+    job, metric = [], "rmse"
     if model == "linear":
         job = ["model.kind=linear", "data.generator=clicks", "data.features=2000"]
-        measure = "log_loss"
+        metric = "log_loss"
     hemiola.train(*job, "--out", "one", "train.epochs=8")
     hemiola.train(*job, "--out", "four", "train.epochs=8", "--nodes", "4", f"sync.scheme={scheme}")
-    one = hemiola.summary("one")["final"]["metrics"][measure]
+    one = hemiola.summary("one")["final"]["metrics"][metric]
     four = hemiola.summary("four")
-    assert four["final"]["metrics"][measure] < 1.02 * one
+    assert four["final"]["metrics"][metric] < 1.02 * one
     rotates = model == "mf" and scheme != "bsp strict"
     assert four["sync"] == scheme + " placement=rotate" * rotates
     assert four["nodes"] == 4 and four["bytes_sent"] > 0
     assert four["samples"] == hemiola.summary("one")["samples"]
 
 
-def test_strict_runs_are_equal_bit_by_bit(hemiola):
+def test_strict_runs_are_bitwise_reproducible(hemiola):
     losses = []
     for out in ["once", "again"]:
         hemiola.train("--out", out, "--nodes", "3", "sync.scheme=bsp strict")
@@ -163,11 +162,11 @@ def test_nodes_that_a_launcher_has_started_find_each_other(hemiola, launcher):
     for rank in range(3):
         env, words = LAUNCHERS[launcher](str(rank), "3", port)
         nodes.append(hemiola.start("train", hemiola.job, *words, f"--events=events{rank}", env=env))
-    said = [node.communicate(timeout=60) for node in nodes]
-    assert [node.returncode for node in nodes] == [0, 0, 0], said
+    outputs = [node.communicate(timeout=60) for node in nodes]
+    assert [node.returncode for node in nodes] == [0, 0, 0], outputs
     assert hemiola.summary()["nodes"] == 3
     assert [e["epoch"] for e in hemiola.events("epoch_finished", "events0")] == [1, 2, 3, 4]
-    assert said[1] == said[2] == ("", "")
+    assert outputs[1] == outputs[2] == ("", "")
 
 
 def test_the_simulator_gives_the_same_run_for_the_same_seed(hemiola):
@@ -182,7 +181,7 @@ def test_the_simulator_gives_the_same_run_for_the_same_seed(hemiola):
     assert once["seconds"] > 0 and once["time"]["idle"] > 0
 
 
-def test_a_setting_may_follow_a_slow_node(hemiola):
+def test_a_setting_may_follow_the_slow_node_option(hemiola):
     done = hemiola.run("sim", hemiola.job, "--nodes", "2", "--slow-node", "1:4x", "train.epochs=1",
                        "--cost-per-example", "100ns", "--json")
     assert done.returncode == 0, done.stderr
@@ -200,8 +199,8 @@ def test_all_settings_are_listed_with_their_effect(hemiola):
     assert re.search(r"epochs +0 +passes over the training data", listing)
 
 
-def ended_early(hemiola):
-    """The result stands, of as many epochs as the history has."""
+def assert_ended_early(hemiola):
+    """Checks that the summary reports an early end and covers exactly the epochs in the history."""
     summary = hemiola.summary()
     history = (hemiola.run_in() / "metrics.jsonl").read_text().splitlines()
     assert summary["ended_early"]
@@ -210,8 +209,8 @@ def ended_early(hemiola):
     assert summary["samples"] == sum(e["samples"] for e in summary["epochs"])
 
 
-def sockets_of(pid):
-    """The folder of the sockets that the process listens at."""
+def socket_folder_of(pid):
+    """The folder of the Unix sockets on which the process listens."""
     own = {os.readlink(f"/proc/{pid}/fd/{fd}") for fd in os.listdir(f"/proc/{pid}/fd")}
     for line in pathlib.Path("/proc/net/unix").read_text().splitlines()[1:]:
         words = line.split()
@@ -220,28 +219,29 @@ def sockets_of(pid):
     return None
 
 
-IN_ORDER = [["sync.scheme=bsp"], ["sync.scheme=bsp", "sync.strict=true"], ["sync.scheme=ssp(2)"],
-            ["sync.scheme=async", "sync.placement=intent"], ["sync.scheme=allreduce"],
-            ["sync.scheme=gossip"], ["cluster.on_loss=end"], ["train.save=false"]]
+SHUTDOWN_SETTINGS = [
+    ["sync.scheme=bsp"], ["sync.scheme=bsp", "sync.strict=true"], ["sync.scheme=ssp(2)"],
+    ["sync.scheme=async", "sync.placement=intent"], ["sync.scheme=allreduce"],
+    ["sync.scheme=gossip"], ["cluster.on_loss=end"], ["train.save=false"]]
 
 
-@pytest.mark.parametrize("settings", IN_ORDER, ids=" ".join)
+@pytest.mark.parametrize("settings", SHUTDOWN_SETTINGS, ids=" ".join)
 @pytest.mark.slow
 @pytest.mark.quick
 def test_the_first_interrupt_shuts_a_run_down_gracefully(hemiola, settings):
     run = hemiola.start("train", hemiola.job, "--nodes", "4", *LONG, *settings)
     try:
-        wait_until(lambda: trains(hemiola))
+        wait_until(lambda: has_finished_an_epoch(hemiola))
         nodes = nodes_of(run.pid)
         assert len(nodes) == 4
-        folder = sockets_of(nodes[0])
+        folder = socket_folder_of(nodes[0])
         run.send_signal(signal.SIGINT)
         assert run.wait(timeout=10) == 130
         assert not any(alive(pid) for pid in nodes)
-        said = run.stderr.read()
-        assert said.count("hemiola: shutting down gracefully") == 1, said
-        assert said.count("hemiola: interrupted; all nodes have ended") == 1, said
-        ended_early(hemiola)
+        stderr = run.stderr.read()
+        assert stderr.count("hemiola: shutting down gracefully") == 1, stderr
+        assert stderr.count("hemiola: interrupted; all nodes have ended") == 1, stderr
+        assert_ended_early(hemiola)
         model = hemiola.run_in() / "model"
         assert model.exists() == ("train.save=false" not in settings)
         assert folder and not os.path.exists(folder)
@@ -252,10 +252,10 @@ def test_the_first_interrupt_shuts_a_run_down_gracefully(hemiola, settings):
 def test_the_first_interrupt_shuts_a_single_process_down_gracefully(hemiola):
     run = hemiola.start("train", hemiola.job, *LONG[:-1], EVENTS, stderr=subprocess.DEVNULL)
     try:
-        wait_until(lambda: trains(hemiola))
+        wait_until(lambda: has_finished_an_epoch(hemiola))
         run.send_signal(signal.SIGINT)
         assert run.wait(timeout=10) == 130
-        ended_early(hemiola)
+        assert_ended_early(hemiola)
         assert [event["ended_early"] for event in hemiola.events("run_finished")] == [True]
     finally:
         end(run)
@@ -263,17 +263,17 @@ def test_the_first_interrupt_shuts_a_single_process_down_gracefully(hemiola):
 
 @pytest.mark.parametrize("nodes", [1, 3])
 @pytest.mark.slow
-def test_a_signal_that_comes_twice_counts_once(hemiola, nodes):
-    """As from `timeout`, which signals the process and its group."""
+def test_a_signal_that_is_delivered_twice_counts_once(hemiola, nodes):
+    """This happens under `timeout`, which signals both the process and its process group."""
     run = hemiola.start("train", hemiola.job, "--nodes", str(nodes), *LONG[:-1], EVENTS,
                         start_new_session=True)
     try:
-        wait_until(lambda: trains(hemiola))
+        wait_until(lambda: has_finished_an_epoch(hemiola))
         run.send_signal(signal.SIGTERM)
         os.killpg(run.pid, signal.SIGTERM)
-        said = run.communicate(timeout=20)[1]
-        assert run.returncode == 130 and len(hemiola.events("stop_requested")) == 1, said
-        ended_early(hemiola)
+        stderr = run.communicate(timeout=20)[1]
+        assert run.returncode == 130 and len(hemiola.events("stop_requested")) == 1, stderr
+        assert_ended_early(hemiola)
         assert (hemiola.run_in() / "model/manifest.json").exists()
     finally:
         end(run)
@@ -281,7 +281,7 @@ def test_a_signal_that_comes_twice_counts_once(hemiola, nodes):
 
 @pytest.mark.timed
 @pytest.mark.slow
-def test_an_interrupt_before_the_start_ends_all_at_once(hemiola):
+def test_an_interrupt_before_training_starts_ends_the_job_immediately(hemiola):
     run = hemiola.start("train", hemiola.job, "--nodes", "3", "data.examples=20000000")
     try:
         wait_until(lambda: len(nodes_of(run.pid)) == 3)
@@ -295,8 +295,8 @@ def test_an_interrupt_before_the_start_ends_all_at_once(hemiola):
 @pytest.mark.parametrize("nodes", [1, 3])
 @pytest.mark.timed
 @pytest.mark.slow
-def test_a_second_interrupt_ends_a_run_now(hemiola, nodes):
-    # Blocks that take minutes: nobody comes to the end of one.
+def test_a_second_interrupt_ends_a_run_immediately(hemiola, nodes):
+    # Each block takes minutes, so the graceful shutdown cannot finish during the test.
     run = hemiola.start("train", hemiola.job, "--nodes", str(nodes), "train.epochs=1", EVENTS,
                         "train.batch_size=1", "--stall-chance=1", "--stall=500ms",
                         stdin=subprocess.DEVNULL)
@@ -315,23 +315,23 @@ def test_a_second_interrupt_ends_a_run_now(hemiola, nodes):
 
 
 @pytest.mark.timed
-def test_a_killed_node_is_named_at_once(hemiola):
+def test_a_killed_node_is_reported_immediately_with_the_status_of_every_node(hemiola):
     run = hemiola.start("train", hemiola.job, "--nodes", "4", "cluster.on_loss=end", *LONG)
     try:
-        wait_until(lambda: trains(hemiola))
+        wait_until(lambda: has_finished_an_epoch(hemiola))
         nodes = nodes_of(run.pid)
         os.kill(nodes[2], signal.SIGKILL)
         assert run.wait(timeout=time_limit(2)) == 75
-        said = run.stderr.read()
-        lines = said.splitlines()
+        stderr = run.stderr.read()
+        lines = stderr.splitlines()
         assert re.fullmatch(r"hemiola: node \d \(process %d\) was ended by signal 9 \(Killed\)"
-                            % nodes[2], lines[0]), said
+                            % nodes[2], lines[0]), stderr
         assert lines[1].split() == "node process host after restarts how it ended".split()
-        how = {int(line.split()[1]): line.split(maxsplit=6)[6] for line in lines[2:]}
-        assert how.pop(nodes[2]) == "signal 9 (Killed)", said
-        # The others end as well when they hear of it, if the launcher is not faster.
-        assert set(how) == set(nodes) - {nodes[2]}, said
-        assert set(how.values()) <= {"ended by the launcher", "status 75"}, said
+        endings = {int(line.split()[1]): line.split(maxsplit=6)[6] for line in lines[2:]}
+        assert endings.pop(nodes[2]) == "signal 9 (Killed)", stderr
+        # The other nodes exit when they learn of the failure, unless the launcher ends them first.
+        assert set(endings) == set(nodes) - {nodes[2]}, stderr
+        assert set(endings.values()) <= {"ended by the launcher", "status 75"}, stderr
         assert not any(alive(pid) for pid in nodes)
     finally:
         end(run)
@@ -339,7 +339,7 @@ def test_a_killed_node_is_named_at_once(hemiola):
 
 @pytest.mark.timed
 @pytest.mark.slow
-def test_a_node_that_is_killed_before_all_are_there_ends_the_job_too(hemiola):
+def test_a_node_that_is_killed_during_startup_also_ends_the_job(hemiola):
     run = hemiola.start("train", hemiola.job, "--nodes", "4", "cluster.on_loss=end", *LONG, EVENTS)
     try:
         wait_until(lambda: len(nodes_of(run.pid)) == 4)
@@ -356,7 +356,7 @@ def test_a_node_that_is_killed_before_all_are_there_ends_the_job_too(hemiola):
 def test_nodes_do_not_outlive_a_launcher_that_is_killed(hemiola):
     run = hemiola.start("train", hemiola.job, "--nodes", "3", *LONG)
     try:
-        wait_until(lambda: trains(hemiola))
+        wait_until(lambda: has_finished_an_epoch(hemiola))
         nodes = nodes_of(run.pid)
         run.kill()
         wait_until(lambda: not any(alive(pid) for pid in nodes), seconds=time_limit(2))
@@ -365,12 +365,12 @@ def test_nodes_do_not_outlive_a_launcher_that_is_killed(hemiola):
 
 
 @pytest.mark.slow
-def test_a_frozen_node_is_waited_for_by_name_and_the_job_continues_when_it_wakes(hemiola):
+def test_a_frozen_node_is_named_in_the_log_and_the_job_continues_when_it_resumes(hemiola):
     run = hemiola.start("train", hemiola.job, "--nodes", "3", "train.epochs=300", "--quiet",
                         "sync.scheme=bsp", "cluster.on_loss=end", EVENTS, stdin=subprocess.DEVNULL)
     frozen = None
     try:
-        wait_until(lambda: trains(hemiola))
+        wait_until(lambda: has_finished_an_epoch(hemiola))
         frozen = nodes_of(run.pid)[1]
         os.kill(frozen, signal.SIGSTOP)
         hemiola.wait_for_event(run, "log")
@@ -388,7 +388,7 @@ def test_a_frozen_node_is_waited_for_by_name_and_the_job_continues_when_it_wakes
 def test_an_interrupt_ends_a_job_with_a_frozen_node_too(hemiola):
     run = hemiola.start("train", hemiola.job, "--nodes", "3", *LONG)
     try:
-        wait_until(lambda: trains(hemiola))
+        wait_until(lambda: has_finished_an_epoch(hemiola))
         nodes = nodes_of(run.pid)
         os.kill(nodes[1], signal.SIGSTOP)
         run.send_signal(signal.SIGINT)
@@ -398,7 +398,7 @@ def test_an_interrupt_ends_a_job_with_a_frozen_node_too(hemiola):
         end(run)
 
 
-def test_a_simulated_node_is_killed_and_comes_again(hemiola):
+def test_a_simulated_node_can_be_killed_and_restarted(hemiola):
     sim = ["sim", hemiola.job, "--nodes=3", "--workers=1", "--cost-per-example=50us"]
     done = hemiola.run(*sim, "--kill=1:1s", "--restart=1:2s", "--json")
     survived = json.loads(done.stdout)["survived"]
@@ -420,7 +420,7 @@ SIM = ["sim", "--nodes=3", "--workers=1", "--cost-per-example=50us"]
     (["train", "--throw=0:1000000"], "--throw"),
     ([*SIM, "--kill=1:1s", "--restart=1:2s", "--throw=2:3"], None)])
 @pytest.mark.slow
-def test_a_fault_that_the_run_does_not_meet_gets_a_warning(hemiola, words, flag):
+def test_a_requested_fault_that_never_takes_effect_causes_a_warning(hemiola, words, flag):
     done = hemiola.run(words[0], hemiola.job, *words[1:], "--quiet")
     assert done.returncode == 0, done.stderr
     warned = re.findall(r"^hemiola: (--\w+)", done.stderr, re.M)
@@ -440,6 +440,6 @@ def test_a_fault_that_cannot_happen_is_refused(hemiola, words, flag):
 
 @pytest.mark.slow
 def test_a_job_reads_no_memory_that_was_freed(hemiola):
-    spoilt = {"MALLOC_PERTURB_": "165", "GLIBC_TUNABLES": "glibc.malloc.tcache_count=0"}
-    done = hemiola.run("train", "job.toml", env=spoilt)
+    poisoning = {"MALLOC_PERTURB_": "165", "GLIBC_TUNABLES": "glibc.malloc.tcache_count=0"}
+    done = hemiola.run("train", "job.toml", env=poisoning)
     assert done.returncode == 0, done.stderr

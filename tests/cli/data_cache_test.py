@@ -9,18 +9,18 @@ import pytest
 
 from conftest import TIMED
 
-MEMORY = pathlib.Path("/sys/fs/cgroup")
+CGROUP_ROOT = pathlib.Path("/sys/fs/cgroup")
 
 
-class Limit:
-    """A group of processes with a limited memory, which includes the pages of files."""
+class MemoryLimit:
+    """A cgroup with a memory limit, which also counts the page cache."""
 
     def __init__(self, name, megabytes):
-        old = (MEMORY / "memory").is_dir()
-        self.folder = (MEMORY / "memory" if old else MEMORY) / name
+        is_cgroup_v1 = (CGROUP_ROOT / "memory").is_dir()
+        self.folder = (CGROUP_ROOT / "memory" if is_cgroup_v1 else CGROUP_ROOT) / name
         try:
             self.folder.mkdir()
-            limit = self.folder / ("memory.limit_in_bytes" if old else "memory.max")
+            limit = self.folder / ("memory.limit_in_bytes" if is_cgroup_v1 else "memory.max")
             limit.write_text(str(megabytes << 20))
         except OSError as error:
             pytest.skip(f"this machine lets nobody limit the memory: {error}")
@@ -32,7 +32,7 @@ class Limit:
         self.folder.rmdir()
 
 
-def made(tmp_path_factory, request, name, examples):
+def generate_data_set(tmp_path_factory, request, name, examples):
     program = pathlib.Path(request.config.getoption("--program")).resolve()
     folder = tmp_path_factory.mktemp(name)
     os.spawnv(os.P_WAIT, program,
@@ -43,12 +43,12 @@ def made(tmp_path_factory, request, name, examples):
 
 @pytest.fixture(scope="module")
 def ratings(tmp_path_factory, request):
-    yield from made(tmp_path_factory, request, "ratings", "8e6")
+    yield from generate_data_set(tmp_path_factory, request, "ratings", "8e6")
 
 
 @pytest.fixture(scope="module")
 def clicks(tmp_path_factory, request):
-    yield from made(tmp_path_factory, request, "clicks", "6e5")
+    yield from generate_data_set(tmp_path_factory, request, "clicks", "6e5")
 
 
 SMALL = ["model.kind=mf", "model.dim=4", "train.epochs=1", "train.save=false",
@@ -57,11 +57,11 @@ SMALL = ["model.kind=mf", "model.dim=4", "train.epochs=1", "train.save=false",
 
 def test_a_node_trains_on_more_data_than_it_has_memory(hemiola, ratings):
     files = [f"data.train={ratings}/train.txt", f"data.test={ratings}/test.txt"]
-    with Limit(f"hemiola-{os.getpid()}", 100) as enter:
+    with MemoryLimit(f"hemiola-{os.getpid()}", 100) as enter:
         first = hemiola.start("train", hemiola.write("large.toml", ""), "data.kind=ratings", *files,
                               *SMALL, preexec_fn=enter)
-        said, wrong = first.communicate(timeout=120)
-    assert first.returncode == 0, (said[-500:], wrong)
+        stdout, stderr = first.communicate(timeout=120)
+    assert first.returncode == 0, (stdout[-500:], stderr)
     assert list((hemiola.folder / "runs/.packed").glob("*/*")), "the data were not cached"
 
 
@@ -82,20 +82,20 @@ def test_a_second_run_does_not_parse_again(hemiola, ratings):
         assert seconds[1] < seconds[0] / 3
 
 
-def read_from_disk():
-    """Megabytes, by all processes that have ended."""
+def megabytes_read_from_disk():
+    """The total over all child processes that have ended."""
     return resource.getrusage(resource.RUSAGE_CHILDREN).ru_inblock * 512 / 1e6
 
 
 def test_an_epoch_reads_the_examples_from_the_disk_once(hemiola, clicks):
-    """Pages around those that are needed would be read again and again."""
-    epochs, before = 3, read_from_disk()
-    with Limit(f"hemiola-{os.getpid()}", 80) as enter:
+    """Under the memory limit, reading ahead would load the same pages again and again."""
+    epochs, before = 3, megabytes_read_from_disk()
+    with MemoryLimit(f"hemiola-{os.getpid()}", 80) as enter:
         run = hemiola.start("train", f"{clicks}/train.txt", f"train.epochs={epochs}",
                             "train.save=false", "checkpoint.every=none", "--workers=1",
                             preexec_fn=enter)
-        said, wrong = run.communicate(timeout=120)
-    assert run.returncode == 0, (said[-500:], wrong)
-    text = (clicks / "train.txt").stat().st_size / 1e6
-    # The copy is smaller than the text. It is also read when it is made.
-    assert read_from_disk() - before < (3 + epochs) * text
+        stdout, stderr = run.communicate(timeout=120)
+    assert run.returncode == 0, (stdout[-500:], stderr)
+    text_megabytes = (clicks / "train.txt").stat().st_size / 1e6
+    # The cache is smaller than the text. The bound also allows for the reads that build it.
+    assert megabytes_read_from_disk() - before < (3 + epochs) * text_megabytes

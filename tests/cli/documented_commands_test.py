@@ -10,7 +10,7 @@ PAGES = sorted((ROOT / "docs/concepts").glob("*.md"))
 
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: page.stem)
-def test_the_commands_of_a_concept_succeed(hemiola, page):
+def test_the_commands_on_a_concept_page_succeed(hemiola, page):
     (hemiola.folder / "examples").symlink_to(ROOT / "examples")
     commands = "".join(re.findall(r"(?s)```sh\n(.*?)```", page.read_text())).splitlines()
     assert commands

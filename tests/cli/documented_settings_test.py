@@ -4,15 +4,17 @@ import re
 
 from conftest import ROOT
 
-# For each setting, its words that take arguments.
-WORDS = {"sync.scheme": "ssp|essp|local|outer|diloco|groups|gossip|pushsum|consensus",
-         "sync.placement": "replicate|nups",
-         "sync.sampling": "pool",
-         "sync.compress": "quantise|topk|lowrank",
-         "sync.topology": "random"}
+# For each setting, a pattern for the names of its values that take arguments.
+VALUES_WITH_ARGUMENTS = {
+    "sync.scheme": "ssp|essp|local|outer|diloco|groups|gossip|pushsum|consensus",
+    "sync.placement": "replicate|nups",
+    "sync.sampling": "pool",
+    "sync.compress": "quantise|topk|lowrank",
+    "sync.topology": "random"}
 SCHEME_FOR = {"sync.compress": "allreduce", "sync.topology": "gossip"}
-# Values without arguments are only recognised behind their setting.
-ASSIGNMENT = re.compile(rf"""({"|".join(WORDS)}) ?= ?"?([a-z][a-z0-9_]*)(?![\w(])""")
+# Values without arguments are only recognised in the form `setting = value`.
+ASSIGNMENT = re.compile(
+    rf"""({"|".join(VALUES_WITH_ARGUMENTS)}) ?= ?"?([a-z][a-z0-9_]*)(?![\w(])""")
 
 
 def documented_values():
@@ -20,7 +22,7 @@ def documented_values():
     pages = [*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"), *ROOT.glob("examples/**/*.toml")]
     text = "\n".join(page.read_text() for page in pages)
     found = set(ASSIGNMENT.findall(text))
-    for setting, words in WORDS.items():
+    for setting, words in VALUES_WITH_ARGUMENTS.items():
         values = re.findall(rf"\b(?:{words})\([\d., ]+\)", text)
         found |= {(setting, value) for value in values}
     return sorted(found)
@@ -34,8 +36,8 @@ def test_every_value_in_the_documentation_is_accepted(hemiola):
         context = [f"sync.scheme={SCHEME_FOR[setting]}"] if setting in SCHEME_FOR else []
         nodes = 1 if value == "shared" else 8
         # `leave` checks the settings, and then finds that no such job is running.
-        said = hemiola.refused("leave", hemiola.job, f"cluster.nodes={nodes}", *context,
-                               f"{setting}={value}")
-        if not said.startswith("no run "):
-            refused.append(f"{setting}={value}: {said}")
+        message = hemiola.refused("leave", hemiola.job, f"cluster.nodes={nodes}", *context,
+                                  f"{setting}={value}")
+        if not message.startswith("no run "):
+            refused.append(f"{setting}={value}: {message}")
     assert refused == []

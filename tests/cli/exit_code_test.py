@@ -50,7 +50,7 @@ def test_a_run_that_had_to_reset_rows_exits_with_0_only_if_that_is_allowed(hemio
     assert survived["rows_lost"] == survived["rows_reset"] > 0
 
 
-def test_an_interrupted_run_that_could_save_nothing_is_to_be_tried_again(hemiola):
+def test_an_interrupted_run_that_could_save_nothing_exits_with_the_retry_code(hemiola):
     hemiola.write("count.toml", "")
     run = hemiola.start("train", "count.toml", *COUNT, "--nodes=3", "train.epochs=5000", *PACE,
                         "--out=out")
@@ -59,8 +59,8 @@ def test_an_interrupted_run_that_could_save_nothing_is_to_be_tried_again(hemiola
         for node in nodes_of(run.pid)[1:]:
             os.kill(node, signal.SIGSTOP)
         run.send_signal(signal.SIGINT)
-        said = run.communicate(timeout=60)[1]
-        assert run.returncode == 75, said
+        stderr = run.communicate(timeout=60)[1]
+        assert run.returncode == 75, stderr
     finally:
         end(run)
 
@@ -78,8 +78,8 @@ def test_rows_that_fell_back_to_a_checkpoint_count_as_lost_also_after_a_resume(h
         before = hemiola.epochs_done("out")
         wait_until(lambda: hemiola.epochs_done("out") >= before + 2, of=[run])
         run.send_signal(signal.SIGINT)
-        said = run.communicate(timeout=60)[1]
-        assert run.returncode == 130, said
+        stderr = run.communicate(timeout=60)[1]
+        assert run.returncode == 130, stderr
     finally:
         end(run)
     survived = hemiola.summary("out")["survived"]

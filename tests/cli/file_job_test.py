@@ -10,7 +10,7 @@ BOOKS = [f"{n:09}X" for n in range(60)]
 
 
 def write_ratings(hemiola, name="books.csv"):
-    """Readers like every third book, as a shop exports it."""
+    """Writes a CSV file like a shop's export, in which each reader likes every third book."""
     draw = random.Random(1)
     lines = ['"User-ID";"Title";"ISBN";"Book-Rating"']
     for reader in range(120):
@@ -22,12 +22,12 @@ def write_ratings(hemiola, name="books.csv"):
     return hemiola.write(name, "\r\n".join(lines) + "\r\n"), len(lines) - 2
 
 
-def test_a_file_is_trained_from_its_name_and_asked_with_its_own_ids(hemiola):
+def test_a_model_is_trained_from_a_data_file_and_queried_with_the_ids_in_that_file(hemiola):
     _, count = write_ratings(hemiola)
-    said = hemiola.refused("train", "books.csv", "--quiet")
-    assert said.startswith(f"{hemiola.folder}/books.csv:{count + 2}: expected "
+    message = hemiola.refused("train", "books.csv", "--quiet")
+    assert message.startswith(f"{hemiola.folder}/books.csv:{count + 2}: expected "
                            "`User-ID;ISBN;Book-Rating`, found `")
-    assert said.endswith("; data.skip_bad=true skips such lines")
+    assert message.endswith("; data.skip_bad=true skips such lines")
 
     done = hemiola.run("train", "books.csv", "data.skip_bad=true", "train.epochs=40")
     assert done.returncode == 0, done.stderr
@@ -44,7 +44,7 @@ def test_a_file_is_trained_from_its_name_and_asked_with_its_own_ids(hemiola):
     assert len(best) == 8  # of the ten or so that the reader would like and has not rated
     assert sum((4 + BOOKS.index(a["name"].removeprefix("item "))) % 3 == 0 for a in best) >= 7
 
-    # The job file gives the same figures, from wherever it is started.
+    # The generated job file reproduces the result from any working directory.
     first = hemiola.summary("runs/books")
     assert 0 < first["final"]["metrics"]["rmse"] < 2.5
     (hemiola.folder / "elsewhere").mkdir()
@@ -54,7 +54,7 @@ def test_a_file_is_trained_from_its_name_and_asked_with_its_own_ids(hemiola):
     assert hemiola.summary("runs/books")["final"] == first["final"]
 
 
-def test_two_nodes_read_the_same_names(hemiola):
+def test_a_model_trained_on_two_nodes_is_queried_with_the_ids_in_the_file(hemiola):
     write_ratings(hemiola)
     done = hemiola.run("train", "books.csv", "data.skip_bad=true", "--nodes", "2",
                        "sync.scheme=bsp")
@@ -64,7 +64,7 @@ def test_two_nodes_read_the_same_names(hemiola):
     assert near.returncode == 0 and near.stdout.count("  item ") == 3
 
 
-def test_a_table_is_learnt_from_its_name(hemiola):
+def test_a_csv_table_is_trained_on_without_any_settings(hemiola):
     draw = random.Random(1)
     lines = ["id,rooms,town,sold"]
     for house in range(3000):
@@ -80,7 +80,7 @@ def test_a_table_is_learnt_from_its_name(hemiola):
     assert hemiola.summary("runs/houses")["final"]["metrics"]["auc"] > 0.85
 
 
-def test_files_of_other_programs_are_read_as_they_are(hemiola):
+def test_json_lines_and_german_csv_files_are_read_without_conversion(hemiola):
     draw = random.Random(1)
     rows = [(f"ann{u}", f"B{i}", draw.randrange(1, 6)) for u in range(60) for i in range(40)
             if draw.random() < 0.5]
@@ -98,10 +98,10 @@ def test_files_of_other_programs_are_read_as_they_are(hemiola):
     assert "has no object on each line" in hemiola.refused("train", "one.json")
     with (hemiola.folder / "parts/1.jsonl").open("a") as file:
         file.write('{"who": "ann", "asin"}\n')
-    said = hemiola.refused("train", "parts", "data.columns.user=who", "--quiet")
-    assert f"parts/1.jsonl:{len(rows) + 1}: expected `who,asin,overall`, found " in said
+    message = hemiola.refused("train", "parts", "data.columns.user=who", "--quiet")
+    assert f"parts/1.jsonl:{len(rows) + 1}: expected `who,asin,overall`, found " in message
 
-    # A comma for a point, and a heading of words that nobody knows.
+    # These files have unknown column names, and the first one has decimal commas.
     hemiola.write("preise.csv", "a;b\n" + "".join(f"{x / 4};{x / 2 + 1}\n".replace(".", ",")
                                                   for x in range(400)))
     done = hemiola.run("train", "preise.csv")
@@ -119,13 +119,13 @@ def test_a_pipe_is_refused_because_data_are_read_more_than_once(hemiola):
     assert "pipe is a pipe, but data are read more than once" in hemiola.refused("train", "pipe")
 
 
-def test_a_file_that_nothing_learns_from_is_reported_in_one_sentence(hemiola):
+def test_an_unrecognised_or_missing_file_is_reported_in_one_sentence(hemiola):
     hemiola.write("sizes", "3430\n6906\n353160\n")
     assert hemiola.refused("train", "sizes").startswith("sizes holds neither ratings, triples, ")
     assert "No such file" in hemiola.refused("train", "none.csv")
 
 
-def test_parquet_and_utf16_are_answered_with_what_to_do(hemiola):
+def test_parquet_and_utf16_files_are_rejected_with_advice_on_converting_them(hemiola):
     hemiola.write("r.parquet", b"PAR1\x15\x04\x15\x00" + bytes(40) + b"PAR1")
     assert "pyarrow" in hemiola.refused("train", "r.parquet")
     assert "pyarrow" in hemiola.refused("train", "job.toml", "data.kind=ratings",
@@ -148,14 +148,14 @@ def test_test_data_that_choose_the_epoch_are_not_called_held_out(hemiola):
         assert done.returncode == 0, done.stderr
         return next(line for line in done.stdout.splitlines() if line.startswith("result:"))
 
-    for said in (measured_on("train"), measured_on("tune", "train.epochs=2")):
-        assert "held-out" not in said and "optimistic" in said
+    for result in (measured_on("train"), measured_on("tune", "train.epochs=2")):
+        assert "held-out" not in result and "optimistic" in result
     assert "optimistic" in hemiola.summary("runs/train")["measured_on"]
-    for untouched in ("train.epochs=2", "data.valid=valid.txt"):
-        assert "held-out" in measured_on("train", untouched)
+    for setting in ("train.epochs=2", "data.valid=valid.txt"):
+        assert "held-out" in measured_on("train", setting)
 
 
-def test_options_tell_the_dimension_that_a_file_trains_with(hemiola):
+def test_the_listed_default_dimension_is_the_one_used_for_a_data_file(hemiola):
     hemiola.write("r.csv", "".join(f"u{n % 20},i{n % 21},{1 + n % 5}\n" for n in range(400)))
     assert hemiola.run("train", "r.csv", "train.epochs=1").returncode == 0
     manifest = json.loads((hemiola.run_in("runs/r") / "model/manifest.json").read_text())

@@ -27,16 +27,16 @@ def needs(*programs, package):
             pytest.skip(f"{program} is not here: apt-get install {package}")
 
 
-@pytest.fixture(name="path")
+@pytest.fixture(name="path_env")
 def path_with_hemiola(hemiola):
-    """An environment in which `hemiola` is found."""
+    """Environment variables that put `hemiola` on the PATH."""
     folder = hemiola.folder / "bin"
     folder.mkdir()
     (folder / "hemiola").symlink_to(hemiola.program)
     return {"PATH": f"{folder}:{os.environ['PATH']}:/usr/sbin"}
 
 
-def whole(summary, nodes, epochs=5):
+def check_complete_run(summary, nodes, epochs=5):
     assert summary["nodes"] == nodes
     assert [e["epoch"] for e in summary["epochs"]] == list(range(1, epochs + 1))
     return summary
@@ -48,7 +48,7 @@ SCRIPT = "import os; os.write(1, os.environ['OMP_NUM_THREADS'].encode() + b' thr
 
 
 @pytest.mark.quick
-def test_a_python_script_names_its_job_and_has_as_many_threads_on_any_number_of_nodes(hemiola):
+def test_a_script_names_its_job_and_its_thread_count_does_not_depend_on_the_node_count(hemiola):
     hemiola.write("train.py", SCRIPT)
 
     def threads(*options, **environment):
@@ -93,7 +93,7 @@ PartitionName=test Nodes={host} Default=YES MaxTime=INFINITE State=UP
 
 
 class Slurm:
-    """A slurmctld and a slurmd of our own."""
+    """A private Slurm cluster, which consists of one slurmctld and one slurmd."""
 
     def __init__(self, folder, environment):
         for name in ("state", "spool"):
@@ -106,17 +106,17 @@ class Slurm:
                         self.daemon(folder, "slurmd", "-D")]
         wait_until(lambda: "idle" in self.run("sinfo", "-h", "-o", "%T").stdout)
 
-    def daemon(self, folder, *words):
-        with open(folder / f"{words[0]}.log", "w", encoding="utf-8") as log:
-            return subprocess.Popen(words, env=self.environment, stdout=log, stderr=log)
+    def daemon(self, folder, *args):
+        with open(folder / f"{args[0]}.log", "w", encoding="utf-8") as log:
+            return subprocess.Popen(args, env=self.environment, stdout=log, stderr=log)
 
-    def run(self, *words, **more):
-        return subprocess.run(words, env=self.environment, text=True, capture_output=True,
-                              timeout=120, check=False, **more)
+    def run(self, *args, **kwargs):
+        return subprocess.run(args, env=self.environment, text=True, capture_output=True,
+                              timeout=120, check=False, **kwargs)
 
     def state(self, job):
-        said = self.run("scontrol", "show", "job", job).stdout
-        found = re.search(r"JobState=(\w+)", said)
+        output = self.run("scontrol", "show", "job", job).stdout
+        found = re.search(r"JobState=(\w+)", output)
         return found.group(1) if found else "gone"
 
     def stop(self):
@@ -127,45 +127,45 @@ class Slurm:
 
 
 @pytest.fixture(name="slurm")
-def slurm_of_our_own(hemiola, path):
+def private_slurm(hemiola, path_env):
     needs("slurmctld", "slurmd", "sbatch", package="slurm-wlm")
     if os.geteuid() != 0:
         pytest.skip("a slurmd of our own needs to be root")
-    slurm = Slurm(hemiola.folder / "slurm", path)
+    slurm = Slurm(hemiola.folder / "slurm", path_env)
     yield slurm
     slurm.stop()
 
 
-def submit(slurm, hemiola, *words):
-    done = slurm.run("sbatch", "--parsable", str(LAUNCH / "slurm.sbatch"), *words,
+def submit(slurm, hemiola, *args):
+    done = slurm.run("sbatch", "--parsable", str(LAUNCH / "slurm.sbatch"), *args,
                      cwd=hemiola.folder)
     assert done.returncode == 0, done.stderr
     return done.stdout.strip()
 
 
-def test_slurm_runs_a_job_on_the_nodes_that_it_gives(hemiola, slurm):
+def test_slurm_runs_a_job_on_the_nodes_that_it_allocates(hemiola, slurm):
     job = submit(slurm, hemiola, hemiola.job, *SMALL)
     wait_until(lambda: slurm.state(job) not in ("PENDING", "RUNNING", "COMPLETING"))
-    said = (hemiola.folder / f"hemiola-{job}.log").read_text()
-    assert slurm.state(job) == "COMPLETED", said
-    assert "Slurm has started 4 nodes" in said, said
-    whole(hemiola.summary(), nodes=4)
+    log = (hemiola.folder / f"hemiola-{job}.log").read_text()
+    assert slurm.state(job) == "COMPLETED", log
+    assert "Slurm has started 4 nodes" in log, log
+    check_complete_run(hemiola.summary(), nodes=4)
 
 
 def test_a_slurm_run_survives_a_lost_task_and_shuts_down_gracefully(hemiola, slurm):
     job = submit(slurm, hemiola, hemiola.job, *LONG)
     wait_until(lambda: hemiola.epochs_done() >= 2)
-    ours = [pid for pid in descendants(slurm.daemons[1].pid, "hemiola")
-            if rank_of(pid) == 2 and os.path.samefile(f"/proc/{pid}/cwd", hemiola.folder)]
-    assert len(ours) == 1
-    os.kill(ours[0], signal.SIGKILL)
+    victims = [pid for pid in slurm_tasks(slurm.daemons[1].pid, "hemiola")
+               if rank_of(pid) == 2 and os.path.samefile(f"/proc/{pid}/cwd", hemiola.folder)]
+    assert len(victims) == 1
+    os.kill(victims[0], signal.SIGKILL)
     before = hemiola.epochs_done()
     wait_until(lambda: hemiola.epochs_done() >= before + 3)
     assert slurm.run("scancel", "--signal=TERM", job).returncode == 0
     wait_until(lambda: slurm.state(job) not in ("RUNNING", "COMPLETING"))
-    said = (hemiola.folder / f"hemiola-{job}.log").read_text()
-    assert hemiola.summary()["survived"]["nodes_lost"] == 1, said
-    assert hemiola.summary()["ended_early"], said
+    log = (hemiola.folder / f"hemiola-{job}.log").read_text()
+    assert hemiola.summary()["survived"]["nodes_lost"] == 1, log
+    assert hemiola.summary()["ended_early"], log
     assert (hemiola.run_in() / "model").exists()
 
 
@@ -177,8 +177,9 @@ def children_of(pid):
         return []
 
 
-def descendants(pid, name):
-    """Slurm's step daemons leave their parent, so all processes are looked at."""
+def slurm_tasks(pid, name):
+    """The Slurm tasks that run the program `name`. This searches all processes, because Slurm's
+    step daemons detach from their parent, the slurmd `pid`."""
     found = []
     for comm in pathlib.Path("/proc").glob("[0-9]*/comm"):
         try:
@@ -191,7 +192,7 @@ def descendants(pid, name):
 
 
 def rank_of(pid):
-    """As Slurm has told the process."""
+    """The rank that Slurm gave the process, or None if it is not a Slurm task."""
     try:
         entries = pathlib.Path(f"/proc/{pid}/environ").read_bytes().split(b"\0")
     except OSError:
@@ -202,53 +203,53 @@ def rank_of(pid):
 
 # ---- mpirun, torchrun
 
-def launched(hemiola, path, script, *words, **more):
-    done = subprocess.run([LAUNCH / script, hemiola.job, *words], cwd=hemiola.folder, text=True,
-                          env={**hemiola.environment(), **path, **more}, capture_output=True,
-                          timeout=120, check=False)
+def run_launch_script(hemiola, path_env, script, *args, **variables):
+    done = subprocess.run([LAUNCH / script, hemiola.job, *args], cwd=hemiola.folder, text=True,
+                          env={**hemiola.environment(), **path_env, **variables},
+                          capture_output=True, timeout=120, check=False)
     assert done.returncode == 0, done.stderr
     return done.stdout
 
 
-def test_mpirun_starts_the_nodes(hemiola, path):
+def test_mpirun_starts_the_nodes(hemiola, path_env):
     needs("mpirun", package="openmpi-bin")
-    said = launched(hemiola, path, "mpirun.sh", *SMALL, NODES="3",
-                    MPIRUN="mpirun --allow-run-as-root --oversubscribe")
-    assert "Open MPI has started 3 nodes" in said, said
-    whole(hemiola.summary(), nodes=3)
+    stdout = run_launch_script(hemiola, path_env, "mpirun.sh", *SMALL, NODES="3",
+                               MPIRUN="mpirun --allow-run-as-root --oversubscribe")
+    assert "Open MPI has started 3 nodes" in stdout, stdout
+    check_complete_run(hemiola.summary(), nodes=3)
 
 
-def test_torchrun_starts_the_nodes(hemiola, path):
+def test_torchrun_starts_the_nodes(hemiola, path_env):
     needs("torchrun", package="python3-torch")
-    # Debian 12's torchrun cannot leave streams alone under its Python.
+    # On Debian 12, torchrun works only if it is told to redirect the output streams.
     streams = f"--redirects=1 --tee=1 --log_dir={hemiola.folder}/streams"
-    said = launched(hemiola, path, "torchrun.sh", *SMALL, NODES="3",
-                    TORCHRUN=f"torchrun {streams} --master_port={free_port()}")
-    assert "torchrun has started 3 nodes" in said, said
-    whole(hemiola.summary(), nodes=3)
+    stdout = run_launch_script(hemiola, path_env, "torchrun.sh", *SMALL, NODES="3",
+                               TORCHRUN=f"torchrun {streams} --master_port={free_port()}")
+    assert "torchrun has started 3 nodes" in stdout, stdout
+    check_complete_run(hemiola.summary(), nodes=3)
 
 
-def as_torchrun(hemiola, rank, size, port, *words):
+def start_torchrun_rank(hemiola, rank, size, port, *args):
     environment = {"RANK": str(rank), "WORLD_SIZE": str(size), "LOCAL_RANK": str(rank),
                    "MASTER_ADDR": "127.0.0.1", "MASTER_PORT": str(port)}
-    return hemiola.start("train", hemiola.job, *words, env=environment)
+    return hemiola.start("train", hemiola.job, *args, env=environment)
 
 
-def test_a_process_that_is_asked_to_leave_does_so_whoever_started_it(hemiola):
+def test_a_node_leaves_on_sigterm_under_an_external_launcher(hemiola):
     port = free_port()
-    nodes = [as_torchrun(hemiola, rank, 3, port, *LONG, f"--events=events{rank}")
+    nodes = [start_torchrun_rank(hemiola, rank, 3, port, *LONG, f"--events=events{rank}")
              for rank in range(3)]
     try:
         wait_until(lambda: hemiola.epochs_done() >= 2)
         nodes[1].send_signal(signal.SIGTERM)
-        said = nodes[1].communicate(timeout=20)[1]
-        assert (nodes[1].returncode, hemiola.failure_codes("events1")) == (130, {"left"}), said
+        stderr = nodes[1].communicate(timeout=20)[1]
+        assert (nodes[1].returncode, hemiola.failure_codes("events1")) == (130, {"left"}), stderr
         hemiola.wait_for_nodes(nodes[0], "events0", nodes=2, nodes_left=1)
         for node in (nodes[0], nodes[2]):
             node.send_signal(signal.SIGTERM)
-        said = [node.communicate(timeout=20)[1] for node in (nodes[0], nodes[2])]
-        assert nodes[0].returncode == 130, said
-        assert hemiola.summary()["survived"]["nodes_lost"] == 0, said
+        stderr = [node.communicate(timeout=20)[1] for node in (nodes[0], nodes[2])]
+        assert nodes[0].returncode == 130, stderr
+        assert hemiola.summary()["survived"]["nodes_lost"] == 0, stderr
         assert hemiola.summary()["ended_early"]
     finally:
         for node in nodes:
@@ -257,7 +258,7 @@ def test_a_process_that_is_asked_to_leave_does_so_whoever_started_it(hemiola):
 
 # ---- ssh
 
-STAND_IN = """#!/bin/sh
+FAKE_SSH = """#!/bin/sh
 # As ssh: options, a host, and a command, which its shell runs. What it is asked is noted.
 while [ "${1#-}" != "$1" ]; do shift; done
 echo "$1" >> "$NOTES"
@@ -267,63 +268,64 @@ exec sh -c "$*"
 
 
 @pytest.mark.quick
-def test_hosts_are_reached_over_ssh(hemiola, path):
-    ssh = pathlib.Path(hemiola.write("ssh", STAND_IN))
+def test_hosts_are_reached_over_ssh(hemiola, path_env):
+    ssh = pathlib.Path(hemiola.write("ssh", FAKE_SSH))
     ssh.chmod(0o755)
-    notes = hemiola.folder / "notes"
-    said = launched(hemiola, path, "ssh.sh", *SMALL, "--ssh", f"{ssh} -x", NOTES=str(notes),
-                    HOSTS="127.0.0.2,localhost")
-    assert sorted(notes.read_text().split()) == ["127.0.0.2", "localhost"]
-    assert said, "the leader's output does not arrive"
-    whole(hemiola.summary(), nodes=2)
+    hosts_log = hemiola.folder / "notes"
+    stdout = run_launch_script(hemiola, path_env, "ssh.sh", *SMALL, "--ssh", f"{ssh} -x",
+                               NOTES=str(hosts_log), HOSTS="127.0.0.2,localhost")
+    assert sorted(hosts_log.read_text().split()) == ["127.0.0.2", "localhost"]
+    assert stdout, "the leader's output does not arrive"
+    check_complete_run(hemiola.summary(), nodes=2)
 
 
-def test_a_run_over_ssh_takes_a_lost_node_in_again_and_shuts_down_gracefully(hemiola, path):
-    ssh = pathlib.Path(hemiola.write("ssh", STAND_IN.replace("exec sh", "sh")))
+def test_a_run_over_ssh_restarts_a_lost_node_and_shuts_down_gracefully(hemiola, path_env):
+    ssh = pathlib.Path(hemiola.write("ssh", FAKE_SSH.replace("exec sh", "sh")))
     ssh.chmod(0o755)
     run = subprocess.Popen([hemiola.program, "train", hemiola.job, *LONG, "--hosts=localhost",
                             "sync.scheme=essp(3)", "--nodes=3", "--ssh", str(ssh), EVENTS],
                            cwd=hemiola.folder, text=True, stdout=subprocess.DEVNULL,
                            stderr=subprocess.PIPE,
-                           env={**hemiola.environment(), **path,
+                           env={**hemiola.environment(), **path_env,
                                 "NOTES": str(hemiola.folder / "notes")})
     try:
         wait_until(lambda: hemiola.epochs_done() >= 2)
-        sshs = children_of(run.pid)
-        assert len(sshs) == 3
-        far = children_of(sshs[2])
-        os.kill(sshs[2], signal.SIGKILL)  # as if the connection broke: the far end sees that
-        wait_until(lambda: not any(alive(pid) for pid in far))
+        ssh_pids = children_of(run.pid)
+        assert len(ssh_pids) == 3
+        remote_pids = children_of(ssh_pids[2])
+        os.kill(ssh_pids[2], signal.SIGKILL)  # to the remote side, the connection has broken
+        wait_until(lambda: not any(alive(pid) for pid in remote_pids))
         hemiola.wait_for_nodes(run, nodes=3, nodes_lost=1)
         run.send_signal(signal.SIGINT)
-        said = run.communicate(timeout=60)[1]
-        assert run.returncode == 130, said
-        assert re.search(r"node 2 on localhost \(process \d+\) was ended by signal 9", said), said
-        again = r"^ +2 +\d+ +localhost +[\d.]+ s +1 +stopped gracefully$"
-        assert re.search(again, said, re.M), said
+        stderr = run.communicate(timeout=60)[1]
+        assert run.returncode == 130, stderr
+        assert re.search(r"node 2 on localhost \(process \d+\) was ended by signal 9",
+                         stderr), stderr
+        restarted_row = r"^ +2 +\d+ +localhost +[\d.]+ s +1 +stopped gracefully$"
+        assert re.search(restarted_row, stderr, re.M), stderr
         assert hemiola.summary()["ended_early"]
     finally:
         end(run)
 
 
 def test_over_ssh_the_nodes_end_when_the_launcher_is_killed(hemiola):
-    ssh = pathlib.Path(hemiola.write("ssh", STAND_IN.replace("exec sh", "sh")))
+    ssh = pathlib.Path(hemiola.write("ssh", FAKE_SSH.replace("exec sh", "sh")))
     ssh.chmod(0o755)
     run = hemiola.start("train", hemiola.job, *LONG, "--hosts=localhost", "--nodes=2", "--quiet",
                         "--ssh", str(ssh), env={"NOTES": str(hemiola.folder / "notes")})
     try:
         wait_until(lambda: hemiola.epochs_done() >= 1, of=[run])
-        far = children_of(run.pid)
-        for pid in far:
-            far += children_of(pid)
+        descendant_pids = children_of(run.pid)
+        for pid in descendant_pids:
+            descendant_pids += children_of(pid)
         run.kill()
-        wait_until(lambda: not any(map(alive, far)))
+        wait_until(lambda: not any(map(alive, descendant_pids)))
     finally:
         end(run)
 
 
-def test_over_ssh_a_failure_keeps_its_code(hemiola):
-    ssh = pathlib.Path(hemiola.write("ssh", STAND_IN))
+def test_over_ssh_a_failure_keeps_its_error_code(hemiola):
+    ssh = pathlib.Path(hemiola.write("ssh", FAKE_SSH))
     ssh.chmod(0o755)
     done = hemiola.run("train", hemiola.job, "train.learning_rate=1000", "--hosts=localhost",
                        "--nodes=2", "--ssh", str(ssh), EVENTS, env={"NOTES": os.devnull})
@@ -332,36 +334,36 @@ def test_over_ssh_a_failure_keeps_its_code(hemiola):
 
 def test_a_host_that_ssh_cannot_reach_is_named(hemiola):
     false = shutil.which("false")
-    said = hemiola.run("train", hemiola.job, "--hosts=localhost", "--nodes=2", "--ssh",
-                       false).stderr
-    assert "hemiola: node 0 on localhost ended with status 1" in said, said
+    stderr = hemiola.run("train", hemiola.job, "--hosts=localhost", "--nodes=2", "--ssh",
+                         false).stderr
+    assert "hemiola: node 0 on localhost ended with status 1" in stderr, stderr
     assert "is no value for --hosts" in hemiola.refused("train", hemiola.job, "--hosts=a,-oX=y")
 
 
 # ---- Kubernetes
 
 class Pods:
-    """What the controller of an indexed Job does, with processes for pods."""
+    """Imitates the controller of an indexed Kubernetes Job, with a local process for each pod."""
 
     def __init__(self, hemiola, container, replace):
         self.hemiola, self.replace = hemiola, replace
-        self.words = [self.here(w) for w in container["command"][1:] + container["args"]]
+        self.args = [self.localize(w) for w in container["command"][1:] + container["args"]]
         self.pods = {}
-        self.said = []
+        self.stderr = []
 
-    def here(self, word):
-        for there, here in self.replace.items():
-            word = word.replace(there, here)
-        return word
+    def localize(self, arg):
+        for in_cluster, local in self.replace.items():
+            arg = arg.replace(in_cluster, local)
+        return arg
 
     def start(self, index):
-        self.pods[index] = self.hemiola.start(*self.words, env={"JOB_COMPLETION_INDEX": str(index)})
+        self.pods[index] = self.hemiola.start(*self.args, env={"JOB_COMPLETION_INDEX": str(index)})
 
     def delete(self, index):
-        """As scaling down does: SIGTERM, and time to act on it."""
+        """Sends SIGTERM and waits for the pod to exit, as Kubernetes does when it scales down."""
         pod = self.pods.pop(index)
         pod.send_signal(signal.SIGTERM)
-        self.said.append(pod.communicate(timeout=60)[1])
+        self.stderr.append(pod.communicate(timeout=60)[1])
         return pod.returncode
 
     def kill(self, index):
@@ -370,7 +372,7 @@ class Pods:
     def join(self):
         codes = {}
         for index, pod in self.pods.items():
-            self.said.append(pod.communicate(timeout=120)[1])
+            self.stderr.append(pod.communicate(timeout=120)[1])
             codes[index] = pod.returncode
         return codes
 
@@ -385,7 +387,7 @@ def manifest(name="kubernetes.yaml"):
     return {(p["kind"], p["metadata"]["name"]): p for p in parts}
 
 
-def test_the_manifest_for_a_python_script_agrees_with_itself():
+def test_the_kubernetes_manifest_for_a_python_script_is_consistent():
     parts = manifest("python-kubernetes.yaml")
     job = parts["Job", "train"]["spec"]
     pod = job["template"]["spec"]
@@ -401,14 +403,14 @@ def test_the_manifest_for_a_python_script_agrees_with_itself():
 
 
 @pytest.mark.quick
-def test_the_manifest_of_kubernetes_holds_together():
+def test_the_kubernetes_manifest_is_consistent():
     parts = manifest()
     job = parts["Job", "hemiola"]["spec"]
     assert job["completionMode"] == "Indexed" and job["completions"] == job["parallelism"]
     pod = job["template"]["spec"]
     container, = pod["containers"]
     assert f"--nodes={job['completions']}" in container["args"]
-    # Pods are reached by name through a service without an address, also before they are ready.
+    # Pods are reached by name through a headless service, even before they are ready.
     service = parts["Service", pod["subdomain"]]["spec"]
     assert service["clusterIP"] == "None" and service["publishNotReadyAddresses"]
     assert service["selector"] == {"job-name": "hemiola"}
@@ -441,50 +443,50 @@ def test_pods_of_the_manifest_fail_restart_and_change_in_number(hemiola):
         "hemiola-0.hemiola:29400": f"127.0.0.1:{free_port()}",
         "http://hemiola-etcd-0.hemiola-etcd:2379": etcd.urls[0], "/job/job.toml": hemiola.job,
         "/secret/secret": str(secret)})
-    pods.words += ["train.evaluate_every=0", "train.batch_size=64", *PACE, EVENTS]
+    pods.args += ["train.evaluate_every=0", "train.batch_size=64", *PACE, EVENTS]
     try:
         for index in range(4):
             pods.start(index)
         wait_until(lambda: hemiola.epochs_done() >= 2)
-        pods.kill(0)  # the one that leads
+        pods.kill(0)  # the leader
         wait_until(lambda: hemiola.epochs_done() >= 6)
         pods.start(0)
         wait_until(lambda: hemiola.epochs_done() >= 10)
         for index in (4, 5):
             pods.start(index)
         wait_until(lambda: hemiola.epochs_done() >= 35)
-        assert [pods.delete(index) for index in (5, 4, 3)] == [130] * 3, pods.said
-        assert set(pods.join().values()) == {0}, pods.said
+        assert [pods.delete(index) for index in (5, 4, 3)] == [130] * 3, pods.stderr
+        assert set(pods.join().values()) == {0}, pods.stderr
         summary = hemiola.summary()
         assert [e["epoch"] for e in summary["epochs"]] == list(range(1, 81))
         # One failure, three joins and three leaves, some of them at the same time.
         assert summary["view_changes"] >= 4
-        once = summary["epochs"][0]["samples"]
-        assert all(e["samples"] == once for e in summary["epochs"])
-        # Whoever leads in the end says how it went.
-        assert len(hemiola.events("run_finished")) == 1, pods.said
-        assert "left" in hemiola.failure_codes(), pods.said
+        samples_per_epoch = summary["epochs"][0]["samples"]
+        assert all(e["samples"] == samples_per_epoch for e in summary["epochs"])
+        # Only the final leader reports the result.
+        assert len(hemiola.events("run_finished")) == 1, pods.stderr
+        assert "left" in hemiola.failure_codes(), pods.stderr
     finally:
         pods.end()
         etcd.stop()
 
 
-def test_a_leader_that_slept_through_the_end_of_the_job_does_not_continue_alone(hemiola):
+def test_a_leader_that_was_frozen_until_the_job_ended_does_not_continue_alone(hemiola):
     needs("etcd", package="etcd-server")
     etcd = Etcd(hemiola.folder)
     port = free_port()
-    words = [*SMALL, "train.epochs=12", "train.batch_size=64", f"cluster.etcd={etcd.urls[0]}"]
-    nodes = [as_torchrun(hemiola, rank, 2, port, *words, *PACE) for rank in range(2)]
+    args = [*SMALL, "train.epochs=12", "train.batch_size=64", f"cluster.etcd={etcd.urls[0]}"]
+    nodes = [start_torchrun_rank(hemiola, rank, 2, port, *args, *PACE) for rank in range(2)]
     try:
         wait_until(lambda: hemiola.epochs_done() >= 2, of=nodes)
         nodes[0].send_signal(signal.SIGSTOP)
-        said = nodes[1].communicate(timeout=60)[1]
-        assert nodes[1].returncode == 0, said
+        stderr = nodes[1].communicate(timeout=60)[1]
+        assert nodes[1].returncode == 0, stderr
         summary = hemiola.summary()
-        assert summary["survived"]["nodes_lost"] == 1, said
+        assert summary["survived"]["nodes_lost"] == 1, stderr
         nodes[0].send_signal(signal.SIGCONT)
-        said = nodes[0].communicate(timeout=20)[1]
-        assert "the job has ended while node 0 was away" in said, said
+        stderr = nodes[0].communicate(timeout=20)[1]
+        assert "the job has ended while node 0 was away" in stderr, stderr
         assert hemiola.summary() == summary
     finally:
         for node in nodes:
@@ -492,20 +494,20 @@ def test_a_leader_that_slept_through_the_end_of_the_job_does_not_continue_alone(
         etcd.stop()
 
 
-def test_a_node_joins_by_hand_where_etcd_has_the_membership(hemiola):
+def test_with_etcd_a_manually_started_node_joins_and_leaves(hemiola):
     needs("etcd", package="etcd-server")
     etcd = Etcd(hemiola.folder)
     port = free_port()
-    words = [*LONG, "cluster.max_nodes=3", f"cluster.etcd={etcd.urls[0]}"]
-    nodes = [as_torchrun(hemiola, rank, 2, port, *words, *PACE, EVENTS) for rank in range(2)]
+    args = [*LONG, "cluster.max_nodes=3", f"cluster.etcd={etcd.urls[0]}"]
+    nodes = [start_torchrun_rank(hemiola, rank, 2, port, *args, *PACE, EVENTS) for rank in range(2)]
     try:
         wait_until(lambda: hemiola.epochs_done() >= 2)
-        nodes.append(hemiola.start("join", hemiola.job, *words, "--node=2", "cluster.nodes=2",
+        nodes.append(hemiola.start("join", hemiola.job, *args, "--node=2", "cluster.nodes=2",
                                    f"cluster.rendezvous=tcp:127.0.0.1:{port + 1}"))
         hemiola.wait_for_nodes(nodes[0], nodes=3, nodes_joined=1)
         nodes[2].send_signal(signal.SIGINT)
-        said = nodes[2].communicate(timeout=20)[1]
-        assert nodes[2].returncode == 130, said
+        stderr = nodes[2].communicate(timeout=20)[1]
+        assert nodes[2].returncode == 130, stderr
         hemiola.wait_for_nodes(nodes[0], nodes=2, nodes_left=1, nodes_lost=0)
     finally:
         for node in nodes:
@@ -513,23 +515,23 @@ def test_a_node_joins_by_hand_where_etcd_has_the_membership(hemiola):
         etcd.stop()
 
 
-def test_a_job_whose_every_process_has_failed_begins_anew_where_etcd_has_the_membership(hemiola):
+def test_with_etcd_a_job_can_be_started_again_after_all_its_processes_failed(hemiola):
     needs("etcd", package="etcd-server")
     etcd = Etcd(hemiola.folder)
     port = free_port()
-    words = [*SMALL, "train.batch_size=64", f"cluster.etcd={etcd.urls[0]}"]
-    nodes = [as_torchrun(hemiola, rank, 2, port, *words, *PACE) for rank in range(2)]
+    args = [*SMALL, "train.batch_size=64", f"cluster.etcd={etcd.urls[0]}"]
+    nodes = [start_torchrun_rank(hemiola, rank, 2, port, *args, *PACE) for rank in range(2)]
     try:
         wait_until(lambda: hemiola.epochs_done() >= 1, of=nodes)
         for node in nodes:
             node.send_signal(signal.SIGSTOP)
         for node in nodes:
             end(node)
-        nodes = [as_torchrun(hemiola, rank, 2, port, *words) for rank in range(2)]
-        said = [node.communicate(timeout=120)[1] for node in nodes]
-        assert [node.returncode for node in nodes] == [0, 0], said
-        assert "to drop the earlier process of node 0" in said[0], said
-        whole(hemiola.summary(), nodes=2)
+        nodes = [start_torchrun_rank(hemiola, rank, 2, port, *args) for rank in range(2)]
+        stderr = [node.communicate(timeout=120)[1] for node in nodes]
+        assert [node.returncode for node in nodes] == [0, 0], stderr
+        assert "to drop the earlier process of node 0" in stderr[0], stderr
+        check_complete_run(hemiola.summary(), nodes=2)
     finally:
         for node in nodes:
             end(node)

@@ -19,7 +19,7 @@ dim = 4
 """
 
 
-class Apart:
+class IsolatedNodes:
     """Three nodes, each in a folder of its own."""
 
     def __init__(self, hemiola):
@@ -36,66 +36,66 @@ class Apart:
         for rank in ranks:
             (self.folders[rank] / "r.txt").write_text(text)
 
-    def start(self, *words):
+    def start(self, *args):
         self.nodes = [self.hemiola.start("train", "job.toml", "--rendezvous",
-                                         f"tcp:127.0.0.1:{self.port}", *words,
+                                         f"tcp:127.0.0.1:{self.port}", *args,
                                          env={"RANK": str(rank), "WORLD_SIZE": "3"},
                                          cwd=self.folders[rank]) for rank in range(3)]
         return self.nodes
 
     def finish(self, nodes=None):
         for node in nodes or self.nodes:
-            said, wrong = node.communicate(timeout=60)
-            assert node.returncode == 0, (said, wrong)
+            stdout, stderr = node.communicate(timeout=60)
+            assert node.returncode == 0, (stdout, stderr)
 
     def received(self, rank):
-        """When each file of the downloaded data was written."""
+        """The modification time of each data file that the node has received."""
         found = (self.folders[rank] / "runs/.packed").glob("remote-*/*")
         return {file: file.stat().st_mtime_ns for file in found if file.stat().st_size > 0}
 
 
-@pytest.fixture(name="apart")
-def nodes_apart(hemiola):
-    apart = Apart(hemiola)
-    yield apart
-    for node in apart.nodes:
+@pytest.fixture(name="cluster")
+def isolated_nodes(hemiola):
+    cluster = IsolatedNodes(hemiola)
+    yield cluster
+    for node in cluster.nodes:
         end(node)
 
 
-def test_they_train_checkpoint_lose_one_and_resume(hemiola, apart):
-    apart.give_data(0)
+def test_nodes_train_write_checkpoints_survive_a_failure_and_resume(hemiola, cluster):
+    cluster.give_data(0)
     run = hemiola.folder / "0/runs/job/1"
     checkpoints = run / "checkpoints"
-    nodes = apart.start("train.epochs=60", "checkpoint.every=1 epoch", "--stall-chance=1",
-                        "--stall=5ms")
+    nodes = cluster.start("train.epochs=60", "checkpoint.every=1 epoch", "--stall-chance=1",
+                          "--stall=5ms")
     wait_until(lambda: len(list(checkpoints.glob("*/manifest.json"))) >= 2, of=nodes)
     end(nodes[2])
-    apart.finish(nodes[:2])
+    cluster.finish(nodes[:2])
     assert not list((hemiola.folder / "1").glob("**/*.safetensors"))
     assert json.loads((run / "summary.json").read_text())["view_changes"] > 0
-    apart.start("--resume", "train.epochs=63")
-    apart.finish()
+    cluster.start("--resume", "train.epochs=63")
+    cluster.finish()
     assert len(list((run / "model").glob("factors.*.safetensors"))) == 3
     done = hemiola.run("predict", str(run), "--user", "3", "--top", "2")
     assert done.returncode == 0 and len(done.stdout.splitlines()) >= 3, done.stderr
 
 
 @pytest.mark.quick
-def test_data_that_only_the_last_node_has_are_sent_once(apart):
-    apart.give_data(2)
-    apart.start("train.epochs=2")
-    apart.finish()
-    before = [apart.received(rank) for rank in range(3)]
+def test_data_that_only_the_last_node_has_are_sent_once(cluster):
+    cluster.give_data(2)
+    cluster.start("train.epochs=2")
+    cluster.finish()
+    before = [cluster.received(rank) for rank in range(3)]
     assert before[0] and before[1] and not before[2]
-    apart.start("train.epochs=2")
-    apart.finish()
-    assert [apart.received(rank) for rank in range(3)] == before
+    cluster.start("train.epochs=2")
+    cluster.finish()
+    assert [cluster.received(rank) for rank in range(3)] == before
     for rank in range(2):
-        assert not list(apart.folders[rank].glob("**/r.txt")), "a source file stays behind"
+        assert not list(cluster.folders[rank].glob("**/r.txt")), "the source file was copied"
 
 
 IMAGES = b"".join(bytes([i % 10]) + bytes([20 * (i % 10)]) * 3072 for i in range(200))
-OF_KINDS = {
+DATA_BY_KIND = {
     ("triples", "kge"): "".join(f"a{i % 40}\tr{i % 3}\tb{i % 11}\n" for i in range(900)).encode(),
     ("table", "linear"): b"size,town,label\n" + b"1,Bath,yes\n2,York,no\n" * 300,
     ("libsvm", "linear"): b"+1 3:1 11:0.5\n-1 4:1 7:2\n" * 300,
@@ -105,22 +105,22 @@ OF_KINDS = {
 }
 
 
-@pytest.mark.parametrize("kind, model", OF_KINDS)
-def test_each_kind_of_data_reaches_nodes_without_them(apart, kind, model):
-    for folder in apart.folders:
+@pytest.mark.parametrize("kind, model", DATA_BY_KIND)
+def test_each_kind_of_data_is_sent_to_the_nodes_that_lack_it(cluster, kind, model):
+    for folder in cluster.folders:
         (folder / "job.toml").write_text(f'[data]\nkind = "{kind}"\ntrain = "data"\n'
                                          f'[model]\nkind = "{model}"\n')
-    (apart.folders[1] / "data").write_bytes(OF_KINDS[kind, model])
-    apart.start("train.epochs=1")
-    apart.finish()
-    assert apart.received(0) and apart.received(2)
+    (cluster.folders[1] / "data").write_bytes(DATA_BY_KIND[kind, model])
+    cluster.start("train.epochs=1")
+    cluster.finish()
+    assert cluster.received(0) and cluster.received(2)
 
 
-def test_the_run_continues_when_the_only_node_that_sees_the_data_fails(hemiola, apart):
-    apart.give_data(2, users=30_000)  # several chunks
-    nodes = apart.start("train.epochs=12", "checkpoint.every=1 epoch", "train.save=false",
-                        "--stall-chance=1", "--stall=5ms")
+def test_the_run_continues_when_the_only_node_that_sees_the_data_fails(hemiola, cluster):
+    cluster.give_data(2, users=30_000)  # several chunks
+    nodes = cluster.start("train.epochs=12", "checkpoint.every=1 epoch", "train.save=false",
+                          "--stall-chance=1", "--stall=5ms")
     checkpoints = hemiola.folder / "0/runs/job/1/checkpoints"
     wait_until(lambda: list(checkpoints.glob("*/manifest.json")), of=nodes)
     end(nodes[2])
-    apart.finish(nodes[:2])
+    cluster.finish(nodes[:2])

@@ -1,4 +1,4 @@
-"""The page of a report in headless Chromium: finished, live and as a comparison."""
+"""Report pages in headless Chromium: for finished runs, live runs and comparisons."""
 
 import copy
 import json
@@ -41,7 +41,7 @@ TOOLTIPS = """
 
 
 class Page:
-    """Reads the page through scripts, which cannot be overtaken by an update of a live page."""
+    """Reads the page through scripts, because a live page cannot update while a script runs."""
 
     def __init__(self, browser):
         self.browser = browser
@@ -103,8 +103,8 @@ def page(chromium):
     assert opened.console() == []
 
 
-def simulate(hemiola, out, *words):
-    done = hemiola.run("sim", hemiola.job, "--out", out, *words)
+def simulate(hemiola, out, *args):
+    done = hemiola.run("sim", hemiola.job, "--out", out, *args)
     assert done.returncode == 0, done.stderr
     return (hemiola.folder / out / "report.html").as_uri()
 
@@ -153,7 +153,7 @@ def test_a_single_node_has_no_empty_panels(hemiola, page):
     assert page.has_data("#memory")
 
 
-def test_a_run_that_failed_at_once_gives_its_reason(hemiola, page):
+def test_the_page_of_a_run_that_failed_at_once_shows_the_reason(hemiola, page):
     def fail(record):
         record["run"].update(state="failed", failure="the disk is full", final_metrics={})
         record["processes"] = []
@@ -167,7 +167,7 @@ def test_a_run_that_failed_at_once_gives_its_reason(hemiola, page):
 
 
 def test_the_strings_of_a_record_are_shown_as_text(hemiola, page):
-    def poison(record):
+    def inject_attack(record):
         run = record["run"]
         run.update(job=ATTACK, scheme=ATTACK, model=ATTACK, state="failed", failure=ATTACK,
                    settings={ATTACK: ATTACK, "__proto__": "x" * 300}, written_settings=[ATTACK],
@@ -179,12 +179,12 @@ def test_the_strings_of_a_record_are_shown_as_text(hemiola, page):
 
     url = simulate(hemiola, "out", "--nodes=2")
     simulate(hemiola, "other", "--nodes=2")
-    edit_record(hemiola, "out", poison)
-    for address, places in ((url, ["h1", "#curves", "#nodes", "#settings", "#tables"]),
-                            (compare(hemiola, "out", "other"), ["#results", "#differences"])):
+    edit_record(hemiola, "out", inject_attack)
+    for address, selectors in ((url, ["h1", "#curves", "#nodes", "#settings", "#tables"]),
+                               (compare(hemiola, "out", "other"), ["#results", "#differences"])):
         page.open(address, width=360)
-        for place in places:
-            assert ATTACK in page.text(place), place
+        for selector in selectors:
+            assert ATTACK in page.text(selector), selector
         assert "__proto__" in page.run(
             "return [...document.querySelectorAll('figure h3')].map((h) => h.textContent)")
         assert page.run("return window.attacked") is None
@@ -193,18 +193,18 @@ def test_the_strings_of_a_record_are_shown_as_text(hemiola, page):
         assert page.requests() == {address}
 
 
-def test_the_policy_of_the_page_forbids_requests(hemiola, page):
+def test_the_content_security_policy_forbids_requests(hemiola, page):
     page.open(simulate(hemiola, "out", "--nodes=2"))
     directive = page.browser.execute_async_script("""
         addEventListener("securitypolicyviolation", (e) => arguments[0](e.effectiveDirective));
         fetch("http://127.0.0.1:9/").catch(() => {});""")
     assert directive == "connect-src"
     page.open("about:blank")
-    assert page.console()  # which also shows that the other tests would notice a message
+    assert page.console()  # This also shows that the other tests would notice a console message.
 
 
 def test_256_nodes_fit_on_a_phone_and_on_a_wide_screen(hemiola, page):
-    def multiply(record):
+    def expand_to_256_nodes(record):
         first, second = record["processes"]
         others = [copy.deepcopy(second) | {"node": node} for node in range(1, 256)]
         record["processes"] = [first, *others]
@@ -213,7 +213,7 @@ def test_256_nodes_fit_on_a_phone_and_on_a_wide_screen(hemiola, page):
                                 "bytes_received": [123456] * 256}
 
     url = simulate(hemiola, "out", "--nodes=2", "sync.scheme=bsp")
-    edit_record(hemiola, "out", multiply)
+    edit_record(hemiola, "out", expand_to_256_nodes)
     assert (hemiola.folder / "out" / "report.html").stat().st_size < 2_500_000
     for width in (360, 1920):
         page.open(url, width)

@@ -1,4 +1,4 @@
-"""`hemiola report` and `hemiola compare` without a browser. report_page_test.py has one."""
+"""`hemiola report` and `hemiola compare`. Tests that need a browser are in report_page_test.py."""
 
 import contextlib
 import http.client
@@ -12,8 +12,8 @@ from conftest import free_port, wait_until
 from reports import endless_run, served
 
 
-def simulate(hemiola, out, *words):
-    done = hemiola.run("sim", hemiola.job, "--nodes=2", "train.epochs=2", "--out", out, *words)
+def simulate(hemiola, out, *args):
+    done = hemiola.run("sim", hemiola.job, "--nodes=2", "train.epochs=2", "--out", out, *args)
     assert done.returncode == 0, done.stderr
     return hemiola.folder / out
 
@@ -34,7 +34,7 @@ def request(url, path="/", method="GET", host=None):
 def test_a_run_that_was_killed_gets_a_report(hemiola):
     page = hemiola.folder / "out" / "report.html"
 
-    def reported():
+    def generate_report():
         done = hemiola.run("report", "out")
         assert done.returncode == 0, done.stderr
         run, = runs_in_page(page)
@@ -43,33 +43,33 @@ def test_a_run_that_was_killed_gets_a_report(hemiola):
         return run
 
     with endless_run(hemiola, "out", "--nodes=2"):
-        wait_until(lambda: reported()["examples"] > 0)
-        assert reported()["state"] == "running"
+        wait_until(lambda: generate_report()["examples"] > 0)
+        assert generate_report()["state"] == "running"
     page.unlink()
-    wait_until(lambda: reported()["state"] == "killed")
-    assert reported()["timeline"]["rows"]
+    wait_until(lambda: generate_report()["state"] == "killed")
+    assert generate_report()["timeline"]["rows"]
 
 
-def test_a_run_writes_a_small_report_by_itself(hemiola):
+def test_a_run_writes_a_small_report_automatically(hemiola):
     hemiola.train("--nodes=3")
     page = hemiola.run_in() / "report.html"
     assert runs_in_page(page)[0]["state"] == "finished"
     assert page.stat().st_size < 250_000
 
 
-@pytest.mark.parametrize("words", [["report", "old"], ["report", "old", "--serve"],
-                                   ["compare", "old", "old"]])
-def test_a_run_without_a_record_is_refused(hemiola, words):
+@pytest.mark.parametrize("args", [["report", "old"], ["report", "old", "--serve"],
+                                  ["compare", "old", "old"]])
+def test_a_run_without_a_record_is_refused(hemiola, args):
     (simulate(hemiola, "old") / "record.json").unlink()
-    assert "old/record.json" in hemiola.refused(*words)
+    assert "old/record.json" in hemiola.refused(*args)
 
 
-def test_the_users_own_files_are_kept(hemiola):
+def test_a_report_does_not_overwrite_a_file_of_the_user(hemiola):
     page = simulate(hemiola, "out") / "report.html"
     page.write_text("mine")
-    for words in (["report", "out"], ["report", "out", "--out", page],
-                  ["compare", "out", "out", "--out", page]):
-        assert "report.html" in hemiola.refused(*words)
+    for args in (["report", "out"], ["report", "out", "--out", page],
+                 ["compare", "out", "out", "--out", page]):
+        assert "report.html" in hemiola.refused(*args)
     assert hemiola.run("report", "out", "--out", "other.html").returncode == 0
     assert runs_in_page(hemiola.folder / "other.html")
     assert page.read_text() == "mine"
@@ -85,7 +85,7 @@ def test_compare_prints_a_row_for_each_run_and_writes_one_page(hemiola):
     hemiola.refused("compare", "bsp", status=2)
 
 
-def test_the_server_gives_out_only_the_page_and_its_data(hemiola):
+def test_the_server_serves_only_the_page_and_its_data(hemiola):
     folder = simulate(hemiola, "out")
     before = {path: path.stat().st_mtime_ns for path in folder.rglob("*")}
     with served(hemiola, "out") as url:
@@ -99,7 +99,7 @@ def test_the_server_gives_out_only_the_page_and_its_data(hemiola):
     assert before == {path: path.stat().st_mtime_ns for path in folder.rglob("*")}
 
 
-def test_the_server_is_for_this_machine_unless_it_is_told_otherwise(hemiola):
+def test_the_server_accepts_only_local_requests_by_default(hemiola):
     port = free_port()
     with served(hemiola, "out", f"--port={port}") as url:
         assert url == f"http://127.0.0.1:{port}/"
@@ -111,7 +111,7 @@ def test_the_server_is_for_this_machine_unless_it_is_told_otherwise(hemiola):
         assert request(url.replace("0.0.0.0", "127.0.0.2"), host="trainer.example")[0] == 200
 
 
-def test_the_server_waits_for_a_record_and_outlasts_a_damaged_one(hemiola):
+def test_the_server_waits_for_a_record_and_answers_500_for_a_damaged_one(hemiola):
     with served(hemiola, "out") as url:
         assert json.loads(request(url, "/data.json")[1])["runs"] == []
         record = simulate(hemiola, "out") / "record.json"

@@ -9,36 +9,37 @@ from conftest import PACE, alive, children, end, free_port, nodes_of, wait_until
 
 pytestmark = pytest.mark.slow
 
-# The same seed comes to the same bits.
+# With these settings, runs with the same seed give bit-identical results.
 EXACT = ["--nodes", "2", "sync.scheme=bsp", "sync.strict=true", "checkpoint.every=1 epoch",
          "checkpoint.keep=9", "--quiet"]
 SIM = ["--nodes", "3", "--cost-per-example", "100ns", "--quiet"]
 
 
 def content(folder):
-    """Every file, by its path."""
+    """Maps the relative path of every file below the folder to its bytes."""
     return {str(p.relative_to(folder)): p.read_bytes() for p in folder.rglob("*") if p.is_file()}
 
 
-def learnt(folder):
-    """The bits of model and checkpoints. Manifests hold times as well."""
+def tensor_files(folder):
+    """The tensor files of the model and the checkpoints. Manifests are left out because they
+    contain times."""
     return {name: data for name, data in content(folder).items() if name.endswith("safetensors")}
 
 
-OTHERS = [["train", *EXACT], ["train", *EXACT], ["sim", *SIM], ["sim", *SIM[:2], "--quiet"]]
+OTHER_COMMANDS = [["train", *EXACT], ["train", *EXACT], ["sim", *SIM], ["sim", *SIM[:2], "--quiet"]]
 
 
 @pytest.mark.parametrize("at_once", [False, True], ids=["one by one", "at once"])
-def test_runs_and_simulations_leave_each_other_alone(hemiola, at_once):
+def test_runs_and_simulations_do_not_change_each_others_files(hemiola, at_once):
     hemiola.train(*EXACT)
     first = hemiola.run_in()
     before = content(first)
-    assert len(learnt(first)) >= 4
-    commands = [[verb, hemiola.job, *words] for verb, *words in OTHERS]
+    assert len(tensor_files(first)) >= 4
+    commands = [[subcommand, hemiola.job, *args] for subcommand, *args in OTHER_COMMANDS]
     if at_once:
         processes = [hemiola.start(*command) for command in commands]
-        said = [p.communicate(timeout=120) for p in processes]
-        assert [p.returncode for p in processes] == [0] * 4, said
+        outputs = [p.communicate(timeout=120) for p in processes]
+        assert [p.returncode for p in processes] == [0] * 4, outputs
     else:
         for command in commands:
             done = hemiola.run(*command)
@@ -48,19 +49,19 @@ def test_runs_and_simulations_leave_each_other_alone(hemiola, at_once):
     runs = hemiola.folder / "runs/job"
     assert sorted(p.name for p in runs.iterdir()) == ["1", "2", "3", "latest", "sim"]
     for run in ("2", "3"):
-        model = {n: d for n, d in learnt(first).items() if n.startswith("model/")}
-        assert model.items() <= learnt(runs / run).items()
+        model = {n: d for n, d in tensor_files(first).items() if n.startswith("model/")}
+        assert model.items() <= tensor_files(runs / run).items()
         assert hemiola.run("inspect", f"job/{run}").returncode == 0
     assert os.readlink(runs / "latest") == "3"
     assert (runs / "sim/1/model/manifest.json").exists()
 
 
 def test_a_run_that_is_killed_while_it_saves_its_model_damages_no_other(hemiola):
-    words = ["data.examples=30000", "data.users=60000", "data.items=60000", "model.dim=64",
-             "train.evaluate_every=0", "--nodes=2", "--quiet", "checkpoint.every=none"]
-    hemiola.train(*words, "train.epochs=1")
+    args = ["data.examples=30000", "data.users=60000", "data.items=60000", "model.dim=64",
+            "train.evaluate_every=0", "--nodes=2", "--quiet", "checkpoint.every=none"]
+    hemiola.train(*args, "train.epochs=1")
     before = content(hemiola.folder / "runs/job/1")
-    run = hemiola.start("train", hemiola.job, *words, "train.epochs=2")
+    run = hemiola.start("train", hemiola.job, *args, "train.epochs=2")
     try:
         wait_until(lambda: len(nodes_of(run.pid)) == 2, of=[run])
         started = children(run.pid)
@@ -69,58 +70,58 @@ def test_a_run_that_is_killed_while_it_saves_its_model_damages_no_other(hemiola)
         end(run)
     wait_until(lambda: not any(map(alive, started)))
     assert content(hemiola.folder / "runs/job/1") == before
-    # A name means the newest run that has a model.
+    # A job name refers to the job's newest run that has a model.
     done = hemiola.run("export", "job", "--to", "npy")
     assert done.returncode == 0, done.stderr
 
 
-def as_rank(hemiola, rank, port, *words, folder=None):
+def start_rank(hemiola, rank, port, *args, folder=None):
     env = {"RANK": str(rank), "WORLD_SIZE": "2", "LOCAL_RANK": str(rank),
            "MASTER_ADDR": "127.0.0.1", "MASTER_PORT": str(port)}
-    more = {"cwd": folder} if folder else {}
-    return hemiola.start("train", hemiola.job, *words, env=env, **more)
+    kwargs = {"cwd": folder} if folder else {}
+    return hemiola.start("train", hemiola.job, *args, env=env, **kwargs)
 
 
-def end_well(processes):
-    said = [p.communicate(timeout=120) for p in processes]
-    assert {p.returncode for p in processes} == {0}, said
-    return said
+def wait_for_success(processes):
+    outputs = [p.communicate(timeout=120) for p in processes]
+    assert {p.returncode for p in processes} == {0}, outputs
+    return outputs
 
 
-def test_the_processes_of_each_launched_job_come_to_one_folder(hemiola):
+def test_the_processes_of_each_launched_job_agree_on_one_run_folder(hemiola):
     ports = [free_port() for _ in range(3)]
-    jobs = [[as_rank(hemiola, rank, port, "--quiet") for port in ports] for rank in (1, 0)]
-    end_well([p for processes in jobs for p in processes])
+    jobs = [[start_rank(hemiola, rank, port, "--quiet") for port in ports] for rank in (1, 0)]
+    wait_for_success([p for processes in jobs for p in processes])
     for number in "123":
         model = hemiola.folder / "runs/job" / number / "model"
         assert sorted(p.name for p in model.iterdir()) == [
             "factors.0.safetensors", "factors.1.safetensors", "known.txt", "manifest.json"]
     assert not (hemiola.folder / "runs/job/4").exists()
-    # Only the first is told which run goes on; the others hear it from there.
+    # Only node 0 is told which run to resume. The other node learns it from node 0.
     port = free_port()
-    nodes = [as_rank(hemiola, 0, port, "train.epochs=6", "--resume", "job/2"),
-             as_rank(hemiola, 1, port, "train.epochs=6", "--resume")]
-    end_well(nodes)
+    nodes = [start_rank(hemiola, 0, port, "train.epochs=6", "--resume", "job/2"),
+             start_rank(hemiola, 1, port, "train.epochs=6", "--resume")]
+    wait_for_success(nodes)
     assert hemiola.summary("runs/job/2")["resumed"]["checkpoint"].startswith("runs/job/2/")
     assert len(hemiola.summary("runs/job/2")["epochs"]) == 6
     assert len(hemiola.summary("runs/job/3")["epochs"]) == 4
 
 
-def test_a_machine_that_has_another_run_of_that_number_keeps_it(hemiola):
-    there = hemiola.folder / "there"
-    there.mkdir()
-    assert hemiola.start("train", hemiola.job, "--quiet", cwd=there).wait(timeout=60) == 0
-    before = content(there / "runs/job/1")
+def test_a_run_with_the_same_number_on_another_machine_is_not_overwritten(hemiola):
+    remote = hemiola.folder / "there"
+    remote.mkdir()
+    assert hemiola.start("train", hemiola.job, "--quiet", cwd=remote).wait(timeout=60) == 0
+    before = content(remote / "runs/job/1")
     port = free_port()
-    end_well([as_rank(hemiola, 0, port), as_rank(hemiola, 1, port, folder=there)])
-    assert content(there / "runs/job/1") == before
-    assert not (there / "runs/job/2").exists()
-    for part in range(2):  # node 1 has sent its own
+    wait_for_success([start_rank(hemiola, 0, port), start_rank(hemiola, 1, port, folder=remote)])
+    assert content(remote / "runs/job/1") == before
+    assert not (remote / "runs/job/2").exists()
+    for part in range(2):  # node 1 has sent its shard to node 0
         assert (hemiola.folder / f"runs/job/1/model/factors.{part}.safetensors").exists()
 
 
 @pytest.mark.quick
-def test_a_folder_that_has_a_run_is_refused_unless_that_run_continues(hemiola):
+def test_a_folder_that_has_a_run_is_refused_unless_that_run_is_resumed(hemiola):
     hemiola.train("--out", "mine", "--quiet")
     before = content(hemiola.folder / "mine")
     occupied = ("there is a run in mine already: continue it with `train --resume`, or name "
@@ -130,7 +131,7 @@ def test_a_folder_that_has_a_run_is_refused_unless_that_run_continues(hemiola):
     assert content(hemiola.folder / "mine") == before
     hemiola.train("--out", "mine", "--resume", "train.epochs=5")
     assert len(hemiola.summary("mine")["epochs"]) == 5
-    # From a checkpoint that is named itself another run begins.
+    # Resuming from the path of a checkpoint starts a new run.
     checkpoint = next((hemiola.folder / "mine/checkpoints").iterdir())
     hemiola.train("--resume", str(checkpoint), "train.epochs=6")
     assert len(hemiola.summary("mine")["epochs"]) == 5
@@ -138,7 +139,7 @@ def test_a_folder_that_has_a_run_is_refused_unless_that_run_continues(hemiola):
 
 
 @pytest.mark.quick
-def test_runs_of_earlier_versions_still_open(hemiola):
+def test_run_folders_of_earlier_versions_can_still_be_used(hemiola):
     hemiola.train("--quiet")
     runs = hemiola.folder / "runs/job"
     for path in (runs / "1").iterdir():
@@ -146,9 +147,9 @@ def test_runs_of_earlier_versions_still_open(hemiola):
             shutil.move(path, runs)
     shutil.rmtree(runs / "1")
     (runs / "latest").unlink()
-    for words in (["inspect", "job"], ["predict", "job", "--user", "3"],
-                  ["export", "runs/job", "--to", "npy"]):
-        done = hemiola.run(*words)
+    for args in (["inspect", "job"], ["predict", "job", "--user", "3"],
+                 ["export", "runs/job", "--to", "npy"]):
+        done = hemiola.run(*args)
         assert done.returncode == 0, done.stderr
     assert hemiola.run("runs").stdout.startswith("job ")
     hemiola.train("--resume", "--quiet", "train.epochs=5")
@@ -187,17 +188,17 @@ def test_a_live_run_is_not_resumed_or_deleted_and_is_the_one_that_nodes_join(hem
         end(run)
 
 
-def test_checkpoints_that_a_setting_puts_elsewhere_are_each_run_s_own(hemiola):
-    words = ["checkpoint.dir=elsewhere", "checkpoint.every=1 epoch", "--quiet"]
-    hemiola.train(*words)
-    place, = (hemiola.folder / "elsewhere").iterdir()
-    before = content(place)
-    hemiola.train(*words)
-    assert content(place) == before and len(os.listdir(hemiola.folder / "elsewhere")) == 2
-    hemiola.train(*words, "--resume", "job/1", "train.epochs=5")
-    assert content(place) != before
+def test_each_run_has_its_own_folder_in_a_custom_checkpoint_dir(hemiola):
+    args = ["checkpoint.dir=elsewhere", "checkpoint.every=1 epoch", "--quiet"]
+    hemiola.train(*args)
+    first_dir, = (hemiola.folder / "elsewhere").iterdir()
+    before = content(first_dir)
+    hemiola.train(*args)
+    assert content(first_dir) == before and len(os.listdir(hemiola.folder / "elsewhere")) == 2
+    hemiola.train(*args, "--resume", "job/1", "train.epochs=5")
+    assert content(first_dir) != before
     assert hemiola.run("runs", "--delete", "job/1").returncode == 0
-    assert not place.exists() and len(os.listdir(hemiola.folder / "elsewhere")) == 1
+    assert not first_dir.exists() and len(os.listdir(hemiola.folder / "elsewhere")) == 1
 
 
 def write_ratings(hemiola, name="ratings.csv"):
@@ -206,18 +207,18 @@ def write_ratings(hemiola, name="ratings.csv"):
 
 
 @pytest.mark.quick
-def test_files_of_the_user_in_a_run_s_folder_stay(hemiola):
+def test_files_of_the_user_in_a_run_folder_are_kept(hemiola):
     ratings = write_ratings(hemiola)
     before = (hemiola.folder / "job.toml").read_bytes()
     hemiola.refused("train", hemiola.job, "data.train=none", "data.kind=ratings", "--out", ".")
     assert (hemiola.folder / "job.toml").read_bytes() == before
-    own = ["model/other.pt", "export/thesis.txt"]
-    for path in own:
+    user_files = ["model/other.pt", "export/thesis.txt"]
+    for path in user_files:
         (hemiola.folder / path).parent.mkdir()
         hemiola.write(path, "mine")
     done = hemiola.run("train", ratings, "--out", ".", "-q")
     assert done.returncode == 0 and "is yours and stays" in done.stderr
     assert hemiola.run("export", ".", "--to", "csv").returncode == 0
     assert hemiola.run("runs", "--delete", ".").returncode == 0
-    assert sorted(content(hemiola.folder)) == sorted(["job.toml", "ratings.csv", *own])
+    assert sorted(content(hemiola.folder)) == sorted(["job.toml", "ratings.csv", *user_files])
     assert (hemiola.folder / "job.toml").read_bytes() == before

@@ -12,14 +12,14 @@ pytestmark = pytest.mark.slow
 
 
 def write_ratings(hemiola, name="books.csv"):
-    """A user's rating follows from where user and book stand, and from much chance."""
-    draw = random.Random(1)
-    users = [(draw.gauss(0, 1), draw.gauss(0, 1)) for _ in range(300)]
-    books = [(draw.gauss(0, 1), draw.gauss(0, 1)) for _ in range(100)]
+    """A rating is 3 plus the dot product of a user's and a book's factors, plus strong noise."""
+    rng = random.Random(1)
+    users = [(rng.gauss(0, 1), rng.gauss(0, 1)) for _ in range(300)]
+    books = [(rng.gauss(0, 1), rng.gauss(0, 1)) for _ in range(100)]
     lines = ["user,book,rating"]
     for u, (a, b) in enumerate(users):
-        for i in draw.sample(range(100), 30):
-            rating = 3 + a * books[i][0] + b * books[i][1] + draw.gauss(0, 1)
+        for i in rng.sample(range(100), 30):
+            rating = 3 + a * books[i][0] + b * books[i][1] + rng.gauss(0, 1)
             lines.append(f"u{u},b{i},{rating:.2f}")
     return hemiola.write(name, "\n".join(lines) + "\n")
 
@@ -29,7 +29,7 @@ def files(hemiola):
 
 
 @pytest.mark.quick
-def test_the_job_file_that_is_written_learns_as_well_as_promised(hemiola):
+def test_the_tuned_job_file_reaches_the_reported_quality(hemiola):
     write_ratings(hemiola)
     before = files(hemiola)
     done = hemiola.run("tune", "books.csv", "model.dim=4", "--time", "20s", "--json")
@@ -38,21 +38,21 @@ def test_the_job_file_that_is_written_learns_as_well_as_promised(hemiola):
     found = json.loads(done.stdout)
     assert found["job_file"] == "books.tuned.toml" and found["trials"] > 5
     assert {s.partition("=")[0] for s in found["settings"]} <= {"train.learning_rate", "model.l2"}
-    promised = found["quality"]["rmse"]
-    assert promised < found["quality_before"]["rmse"]
+    reported_rmse = found["quality"]["rmse"]
+    assert reported_rmse < found["quality_before"]["rmse"]
 
     trained = hemiola.run("train", "books.tuned.toml", "--quiet")
     assert trained.returncode == 0, trained.stderr
-    assert hemiola.summary("runs/books")["final"]["metrics"]["rmse"] == pytest.approx(promised)
+    assert hemiola.summary("runs/books")["final"]["metrics"]["rmse"] == pytest.approx(reported_rmse)
 
 
-def test_each_better_trial_has_a_line_and_the_last_ones_say_how_to_continue(hemiola):
-    own = hemiola.write("small.toml", (hemiola.folder / "job.toml").read_text())
+def test_the_output_lists_each_improving_trial_and_ends_with_the_next_command(hemiola):
+    job_file = hemiola.write("small.toml", (hemiola.folder / "job.toml").read_text())
     for name in ["small.tuned.toml", "small.tuned-2.toml"]:
-        done = hemiola.run("tune", own, "--time", "2s")
+        done = hemiola.run("tune", job_file, "--time", "2s")
         assert done.returncode == 0, done.stderr
         lines = done.stdout.splitlines()
-        assert "tries train.learning_rate, model.l2" in lines  # the file names the factors
+        assert "tries train.learning_rate, model.l2" in lines  # the job file fixes model.dim
         trials = [float(line.split()[3]) for line in lines if line.startswith("trial ")]
         assert trials == sorted(trials, reverse=True)
         assert lines[-3].startswith("result:  rmse ")

@@ -16,11 +16,11 @@ RESUME = [*TRAIN, "--resume", "train.epochs=2"]
 PREDICT = ["predict", "theirs", "--user", "u1"]
 EXPORT = ["export", "theirs", "--to", "csv"]
 DELETE = ["runs", "--delete", "theirs"]
-PATIENCE = 20  # seconds until a command that waits on a pipe counts as hanging
+HANG_TIMEOUT = 20  # seconds until a command that waits on a pipe counts as hanging
 
 
-def succeed(hemiola, *words):
-    done = hemiola.run(*words, timeout=PATIENCE)
+def succeed(hemiola, *args):
+    done = hemiola.run(*args, timeout=HANG_TIMEOUT)
     assert done.returncode == 0, done.stderr
     return done
 
@@ -39,7 +39,7 @@ def replace(path, make):
 
 @pytest.fixture
 def theirs(hemiola):
-    """A finished run that the test turns hostile."""
+    """A finished run from someone else, which the test makes malicious."""
     hemiola.write("ratings.csv", RATINGS)
     succeed(hemiola, *TRAIN, "train.epochs=1")
     succeed(hemiola, *EXPORT)
@@ -48,7 +48,7 @@ def theirs(hemiola):
 
 @pytest.fixture
 def mine(hemiola, theirs):
-    """The user's own run, which must stay as it is."""
+    """The user's own run. The fixture checks that the test leaves it unchanged."""
     folder = hemiola.folder / "mine"
     shutil.copytree(theirs, folder)
     for name in ("lock", "launcher", "export/factors.csv"):
@@ -67,7 +67,7 @@ def test_nothing_is_written_or_deleted_through_a_link(hemiola, theirs, mine, nam
     hemiola.refused(*command)
 
 
-def test_deleting_a_run_spares_the_file_that_its_checkpoints_link_names(hemiola, theirs):
+def test_deleting_a_run_keeps_the_file_that_its_checkpoints_link_names(hemiola, theirs):
     replace(theirs / "checkpoints", lambda path: path.symlink_to("ratings.csv"))
     succeed(hemiola, *DELETE)
     assert (hemiola.folder / "ratings.csv").exists()
@@ -78,21 +78,21 @@ def test_a_link_in_place_of_the_job_file_is_not_followed(hemiola, theirs, mine):
     succeed(hemiola, *RESUME)
 
 
-def test_a_numbered_link_does_not_lead_to_another_run(hemiola, mine):
+def test_a_link_named_like_a_run_number_is_not_followed(hemiola, mine):
     (hemiola.folder / "bundle").mkdir()
     (hemiola.folder / "bundle/1").symlink_to(mine)
     (hemiola.folder / "bundle/2").symlink_to("2")
     (hemiola.folder / "bundle/latest").symlink_to("2")
-    for said in ("bundle", "bundle/latest"):
-        hemiola.refused("export", said, "--to", "npy")
+    for run_path in ("bundle", "bundle/latest"):
+        hemiola.refused("export", run_path, "--to", "npy")
 
 
-@pytest.mark.parametrize("said", ["bundle/latest", "bundle/latest/", "bundle/1"])
-def test_a_link_with_one_of_our_names_does_not_lead_out_of_its_folder(hemiola, mine, said):
+@pytest.mark.parametrize("run_path", ["bundle/latest", "bundle/latest/", "bundle/1"])
+def test_a_link_named_latest_or_1_is_refused_if_it_leaves_its_folder(hemiola, mine, run_path):
     (hemiola.folder / "bundle").mkdir()
-    (hemiola.folder / said).symlink_to("../mine")
-    hemiola.refused("export", said, "--to", "npy")
-    hemiola.refused("runs", "--delete", said)
+    (hemiola.folder / run_path).symlink_to("../mine")
+    hemiola.refused("export", run_path, "--to", "npy")
+    hemiola.refused("runs", "--delete", run_path)
 
 
 @pytest.mark.parametrize("command", [RESUME, DELETE], ids=["resume", "delete"])
@@ -111,12 +111,12 @@ def test_a_checkpoints_link_is_refused_if_its_path_is_too_long_to_resolve(hemiol
         shutil.rmtree(theirs / "a" / ("d" * 250))  # too deep for the clean-up of pytest
 
 
-@pytest.mark.parametrize("mark", ["20261231", "snapshot"])
-def test_a_forged_lock_does_not_claim_a_folder_of_the_user(hemiola, theirs, mark):
-    backup = hemiola.folder / f"backup-{mark}"
+@pytest.mark.parametrize("run_id", ["20261231", "snapshot"])
+def test_a_forged_run_id_in_the_lock_file_cannot_delete_a_users_folder(hemiola, theirs, run_id):
+    backup = hemiola.folder / f"backup-{run_id}"
     (theirs / "checkpoints").rename(backup)
     (theirs / "checkpoints").symlink_to(backup)
-    (theirs / "lock").write_text(mark + "\n")
+    (theirs / "lock").write_text(run_id + "\n")
     assert hemiola.run(*DELETE).returncode == 1
     assert (backup / "ckpt-000001/manifest.json").exists()
 
@@ -146,16 +146,16 @@ def test_export_does_not_write_through_a_link(hemiola, theirs, mine, name, statu
 
 @pytest.mark.parametrize("name", ["lock", "launcher", "job.toml", "metrics.jsonl", "summary.json",
                                   "model/manifest.json", "checkpoints/ckpt-000001/manifest.json"])
-def test_no_command_waits_for_a_pipe(hemiola, theirs, name):
+def test_no_command_blocks_on_a_named_pipe(hemiola, theirs, name):
     shutil.copytree(theirs, hemiola.folder / "runs/theirs/1")
     for run in (theirs, hemiola.folder / "runs/theirs/1"):
         replace(run / name, os.mkfifo)
     for command in (["runs"], ["inspect", "./theirs"], PREDICT, EXPORT, RESUME,
                     ["leave", "job.toml", "--out", "theirs"], ["runs", "--delete", "./theirs"]):
-        assert hemiola.run(*command, timeout=PATIENCE).returncode in (0, 1), command
+        assert hemiola.run(*command, timeout=HANG_TIMEOUT).returncode in (0, 1), command
 
 
-def test_the_name_of_a_table_is_no_path(hemiola, theirs, mine):
+def test_a_table_name_is_not_used_as_a_path(hemiola, theirs, mine):
     rewrite_manifest(theirs / "model",
                      lambda m: m["tables"][0].update(name="../../mine/export/factors"))
     hemiola.refused(*EXPORT)
@@ -205,7 +205,7 @@ def test_a_forged_list_of_columns_is_refused(hemiola, repeats):
     hemiola.refused("predict", "theirs", "--input", "table.csv")
 
 
-def test_a_checkpoint_of_replicas_is_not_taken_for_a_model(hemiola):
+def test_a_checkpoint_of_replicas_is_not_accepted_as_a_model(hemiola):
     hemiola.train("--workers", "2", "sync.scheme=allreduce", "train.epochs=1", "--quiet")
     hemiola.refused("predict", "runs/job/1/checkpoints/ckpt-000001", "--user", "3")
 
@@ -220,7 +220,7 @@ def test_settings_in_a_run_folder_do_not_change_the_cluster(hemiola, theirs):
     assert not (hemiola.folder / "elsewhere").exists()
 
 
-def test_a_graph_has_its_facts_and_opens_no_path_of_its_manifest(hemiola):
+def test_a_graph_model_stores_its_triples_and_reads_no_file_outside_its_run(hemiola):
     def new_tails():
         done = ask(hemiola, "--head", "n3", "--relation", "plus1", "--new", "--top", "99", "--json",
                    run="graph")
@@ -234,7 +234,8 @@ def test_a_graph_has_its_facts_and_opens_no_path_of_its_manifest(hemiola):
     unknown = {f"n{a}" for a in range(34)} - {"n4"}
     assert new_tails() == unknown
     assert ask(hemiola, "--input", "asked.tsv", run="graph").stdout == scores
-    # A model of an earlier version has only the path. Its file counts if it is in the run's folder.
+    # A model of an earlier version stores only the path of its triples. That file is read only if
+    # it is a regular file in the run's folder.
     rewrite_manifest(hemiola.folder / "graph/model", lambda m: m.pop("known"))
     assert not new_tails()
     (hemiola.folder / "graph/triples.tsv").symlink_to(hemiola.folder / "asked.tsv")
@@ -243,8 +244,8 @@ def test_a_graph_has_its_facts_and_opens_no_path_of_its_manifest(hemiola):
     assert new_tails() == unknown
 
 
-def test_a_cache_from_elsewhere_is_made_anew(hemiola):
-    """Several nodes cache files from 4 MB on."""
+def test_a_copied_cache_is_rebuilt_and_links_in_place_of_its_locks_are_harmless(hemiola):
+    """A job with several nodes caches files of 4 MB or more."""
     hemiola.write("large.csv", RATINGS * 1300)
     train = ["train", "large.csv", "--nodes", "2", "train.epochs=1", "model.dim=2", "--quiet"]
     succeed(hemiola, *train)

@@ -1,6 +1,6 @@
-"""The record and the verdict of real processes. tests/runs/verdicts_test.cc has all causes.
+"""The record and the verdict of real runs. tests/runs/verdicts_test.cc covers all causes.
 
-The workers sleep instead of computing, and the planted causes are drastic, so that other load on
+The workers sleep instead of computing, and the injected faults are severe, so that other load on
 the machine does not change the verdict.
 """
 
@@ -43,14 +43,14 @@ def test_a_slow_node_is_named_and_a_killed_one_is_in_the_record(hemiola):
 
 
 @pytest.mark.slow
-def test_a_node_that_is_frozen_again_and_again_is_named(hemiola):
+def test_a_repeatedly_frozen_node_is_named_in_the_verdict(hemiola):
     run = hemiola.start("train", hemiola.job, *SLEEPING, "train.epochs=10000")
     try:
         hemiola.wait_for_event(run, "epoch_finished")
         node = nodes_of(run.pid)[1]
         record = hemiola.run_in() / "record.json"
         wait_until(record.exists, of=[run])
-        # For twice as long as the run has taken so far.
+        # Keep freezing the node for more than twice as long as the run has taken so far.
         for _ in range(3 + int(2 * record_of(hemiola)["processes"][0]["ended"])):
             os.kill(node, signal.SIGSTOP)
             time.sleep(1)
@@ -65,7 +65,7 @@ def test_a_node_that_is_frozen_again_and_again_is_named(hemiola):
 
 
 @pytest.mark.slow
-def test_a_thin_link_is_named(hemiola):
+def test_a_low_bandwidth_link_gives_the_verdict_slow_link(hemiola):
     name = f"thin{os.getpid()}"
     with namespaces.three_machines(name):
         for space, device in ((f"{name}-2", "own"), (f"{name}-switch", "port2")):
@@ -74,10 +74,10 @@ def test_a_thin_link_is_named(hemiola):
         hemiola.train(*SLEEPING, *namespaces.host_options(name, hemiola.folder), "model.dim=64",
                       "train.epochs=1")
     assert verdict(hemiola)[0] == "slow_link"
-    thin = next(process for process in record_of(hemiola)["processes"] if process["node"] == 2)
-    assert 8 * thin["transfer_bytes"] / thin["transfer_seconds"] < 16e6
+    slow_node = next(process for process in record_of(hemiola)["processes"] if process["node"] == 2)
+    assert 8 * slow_node["transfer_bytes"] / slow_node["transfer_seconds"] < 16e6
 
 
 @pytest.mark.parametrize("option", ["--slow-node=3:2x", "--kill=3:1s"])
-def test_a_fault_needs_its_node(hemiola, option):
+def test_a_fault_option_for_a_nonexistent_node_is_refused(hemiola, option):
     assert "names node 3" in hemiola.refused("train", hemiola.job, "--nodes=3", option)

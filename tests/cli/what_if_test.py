@@ -8,8 +8,8 @@ TABLES = ["--nodes", "2", "sync.scheme=ssp(2)", "sync.placement=static", "--quie
 
 def test_the_schemes_are_ranked_for_a_recorded_run(hemiola):
     hemiola.train(*TABLES)
-    question = ["--nodes", "3", "--bandwidth", "100Mbit", "--latency", "1ms", "--slow-node", "2:4x"]
-    done = hemiola.run("sim", "job", *question, "sync.scheme=essp(5)", "--json")
+    scenario = ["--nodes", "3", "--bandwidth", "100Mbit", "--latency", "1ms", "--slow-node", "2:4x"]
+    done = hemiola.run("sim", "job", *scenario, "sync.scheme=essp(5)", "--json")
     assert done.returncode == 0 and done.stderr == ""
     answer = json.loads(done.stdout)
     assert (answer["run"], answer["nodes"], answer["latency"]) == ("runs/job/1", 3, 1e-3)
@@ -39,15 +39,15 @@ def ratings_file(hemiola):
 
 
 @pytest.mark.parametrize("nodes", ["1", "2"])
-def test_a_built_in_model_is_simulated_itself_and_writes_nothing(hemiola, nodes):
+def test_a_built_in_model_is_simulated_with_its_real_job_and_writes_no_files(hemiola, nodes):
     data = ratings_file(hemiola)
     settings = ["job.name=shop", "train.epochs=5"]
     assert hemiola.run("train", "ratings.txt", *settings, "--nodes", nodes).returncode == 0
     path = hemiola.folder / "runs/shop/1/record.json"
     record = json.loads(path.read_text())
-    planted = dict.fromkeys(["data.cache", "checkpoint.dir", "cluster.membership_dir"], "planted")
-    record["run"]["settings"].update(planted)
-    record["run"]["written_settings"] += planted
+    forged = dict.fromkeys(["data.cache", "checkpoint.dir", "cluster.membership_dir"], "planted")
+    record["run"]["settings"].update(forged)
+    record["run"]["written_settings"] += forged
     path.write_text(json.dumps(record))
     files = set(hemiola.folder.rglob("*"))
 
@@ -82,5 +82,5 @@ def test_a_simulated_job_takes_its_cost_from_a_real_run(hemiola):
     assert measured.returncode == 0 and measured.stderr == "" and "runs/job/1" in measured.stdout
 
 
-def test_calibrate_says_what_has_replaced_it(hemiola):
+def test_the_removed_calibrate_command_points_to_sim(hemiola):
     assert "hemiola sim" in hemiola.refused("calibrate", hemiola.job, status=2)

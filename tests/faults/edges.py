@@ -38,7 +38,7 @@ AIMS = ["start", "last epoch", "checkpoint", "model", "summary", "middle"]
 
 
 def nodes_of(launcher):
-    """In the order of their start."""
+    """The process ids of the launcher's nodes, in the order in which they were started."""
     found = []
     try:
         for pid in pathlib.Path(f"/proc/{launcher}/task/{launcher}/children").read_text().split():
@@ -56,43 +56,43 @@ def epochs_in(out):
         return 0
 
 
-def send(handle, what):
-    """False: the process has ended."""
+def send_signal(pidfd, signum):
+    """Sends a signal through a pidfd. Returns False if the process has already exited."""
     try:
-        signal.pidfd_send_signal(handle, what)
+        signal.pidfd_send_signal(pidfd, signum)
         return True
     except ProcessLookupError:
         return False
 
 
-def disturb(run, out, plan, chance):
-    """Whether the fault has hit a process."""
-    def until(condition, seconds=HANG, pause=0.001):
-        end = time.monotonic() + seconds
-        while not condition() and run.poll() is None and time.monotonic() < end:
+def inject_fault(run, out, plan, rng):
+    """Injects the planned fault at the planned moment. Returns whether it hit a live process."""
+    def wait_until(condition, seconds=HANG, pause=0.001):
+        deadline = time.monotonic() + seconds
+        while not condition() and run.poll() is None and time.monotonic() < deadline:
             time.sleep(pause)
 
-    until(lambda: len(nodes_of(run.pid)) == plan["nodes"])
+    wait_until(lambda: len(nodes_of(run.pid)) == plan["nodes"])
     try:
         victim = os.pidfd_open(nodes_of(run.pid)[plan["victim"]])
     except (IndexError, ProcessLookupError):
         return False
-    moment, spread = {
+    moment, max_delay = {
         "start": (lambda: True, 0.2),
         "middle": (lambda: epochs_in(out) >= 1, 0.1),
         "checkpoint": ((out / "checkpoints/ckpt-000001").exists, 0.005),
         "last epoch": (lambda: epochs_in(out) >= EPOCHS, 0.03),
         "model": ((out / "model").exists, 0.01),
         "summary": ((out / "model/manifest.json").exists, 0.004)}[plan["aim"]]
-    until(moment)
-    time.sleep(spread * chance.random() ** 2)  # scatters the faults; any moment must do
-    hit = send(victim, signal.SIGKILL if plan["fault"] == "kill" else signal.SIGSTOP)
-    if plan["fault"] == "nap":  # about as long as the others take to give it up
-        until(lambda: False, chance.uniform(1.8, 2.6), 0.02)
+    wait_until(moment)
+    time.sleep(max_delay * rng.random() ** 2)  # varies the timing; the run must survive any
+    hit = send_signal(victim, signal.SIGKILL if plan["fault"] == "kill" else signal.SIGSTOP)
+    if plan["fault"] == "nap":  # about as long as the others take to declare it failed
+        wait_until(lambda: False, rng.uniform(1.8, 2.6), 0.02)
     if plan["fault"] == "wakes at the end":
-        until((out / "summary.json").exists, pause=0.005)
+        wait_until((out / "summary.json").exists, pause=0.005)
     if plan["fault"] != "freeze":
-        send(victim, signal.SIGCONT)
+        send_signal(victim, signal.SIGCONT)
     os.close(victim)
     return hit
 
@@ -103,8 +103,8 @@ def events_in(folder, kind):
     return [event for event in events if event["event"] == kind]
 
 
-def flaw(program, out, status, results, killed):
-    """Empty: the run has ended as it should."""
+def find_flaw(program, out, status, results, killed):
+    """Describes what is wrong with the run's outcome, or returns "" if nothing is."""
     if status != 0:
         return "it hangs" if status is None else f"exit code {status}"
     if not (out / "summary.json").exists():
@@ -113,52 +113,53 @@ def flaw(program, out, status, results, killed):
     survived = summary.get("survived", {})
     nodes_lost = survived.get("nodes_lost", 0)
     rows_without_backup = survived.get("rows_from_checkpoint", 0) + survived.get("rows_reset", 0)
-    listed = subprocess.run([program, "inspect", out], capture_output=True, check=False)
+    inspected = subprocess.run([program, "inspect", out], capture_output=True, check=False)
     checkpoints = [json.loads(path.read_text())["run"]
                    for path in out.glob("checkpoints/*/manifest.json")]
     checks = {
         "epochs are missing": len(summary["epochs"]) == EPOCHS == epochs_in(out),
         "examples are missing": len({e["samples"] for e in summary["epochs"]}) == 1,
         "no result": results,
-        "no whole model": listed.returncode == 0 and (out / "model/manifest.json").exists(),
+        "no whole model": inspected.returncode == 0 and (out / "model/manifest.json").exists(),
         "no last checkpoint": any(len(run["epochs"]) == EPOCHS for run in checkpoints),
         "an unreported failure": not nodes_lost or any(result["nodes_lost"] for result in results),
         "an unreported loss": not summary["final"]["metrics"].get("missing") or rows_without_backup,
         "one failure has cost rows": nodes_lost > 1 or not rows_without_backup,
         "a crash": all(node["signal"] not in (signal.SIGABRT, signal.SIGSEGV) for node in killed)}
-    return next((what for what, holds in checks.items() if not holds), "")
+    return next((problem for problem, holds in checks.items() if not holds), "")
 
 
 def trial(program, number):
-    chance = random.Random(number)
-    words = SCHEMES[number % len(SCHEMES)]
-    nodes = chance.choice([2, 3, 3, 4])
+    rng = random.Random(number)
+    settings = SCHEMES[number % len(SCHEMES)]
+    nodes = rng.choice([2, 3, 3, 4])
     plan = {"trial": number, "aim": AIMS[number % len(AIMS)], "nodes": nodes,
-            "scheme": " ".join(w for w in words if w.startswith("sync.")),
-            "victim": chance.choice([0, chance.randrange(nodes)]),
-            "fault": chance.choice(["kill"] * 3 + ["freeze", "nap", "wakes at the end"])}
+            "scheme": " ".join(w for w in settings if w.startswith("sync.")),
+            "victim": rng.choice([0, rng.randrange(nodes)]),
+            "fault": rng.choice(["kill"] * 3 + ["freeze", "nap", "wakes at the end"])}
     folder = pathlib.Path(tempfile.mkdtemp(prefix=f"edge-{number}-"))
     (folder / "job.toml").touch()
-    with open(folder / "said", "a", encoding="utf-8") as said:
+    with open(folder / "said", "a", encoding="utf-8") as output:
         run = subprocess.Popen(
-            [program, "train", "job.toml", *words, f"train.epochs={EPOCHS}", f"--nodes={nodes}",
-             f"--workers={chance.choice([1, 1, 2])}", "checkpoint.every=2 epochs", "--out=run",
+            [program, "train", "job.toml", *settings, f"train.epochs={EPOCHS}", f"--nodes={nodes}",
+             f"--workers={rng.choice([1, 1, 2])}", "checkpoint.every=2 epochs", "--out=run",
              "train.evaluate_every=0", "--stall-chance=1", "--stall=1ms", "--events=events.jsonl"],
-            cwd=folder, stdout=said, stderr=said, env={})
+            cwd=folder, stdout=output, stderr=output, env={})
     try:
-        plan["hit"] = disturb(run, folder / "run", plan, chance)
+        plan["hit"] = inject_fault(run, folder / "run", plan, rng)
         status = run.wait(HANG)
     except subprocess.TimeoutExpired:
         status = None
     finally:
         run.kill()
         run.wait()
-    said = (folder / "said").read_text()
+    output = (folder / "said").read_text()
     results = events_in(folder, "run_finished")
-    plan["flaw"] = flaw(program, folder / "run", status, results, events_in(folder, "node_killed"))
+    plan["flaw"] = find_flaw(program, folder / "run", status, results,
+                             events_in(folder, "node_killed"))
     plan["results"] = len(results)
     if plan["flaw"]:
-        return {**plan, "folder": str(folder), "said": said}
+        return {**plan, "folder": str(folder), "said": output}
     shutil.rmtree(folder)
     return plan
 
@@ -173,11 +174,11 @@ def main():
     args = parser.parse_args()
     args.log.touch()
     done = [json.loads(line) for line in args.log.read_text().splitlines()]
-    left = set(range(args.first, args.first + args.trials)) - {t["trial"] for t in done}
+    remaining = set(range(args.first, args.first + args.trials)) - {t["trial"] for t in done}
     with concurrent.futures.ThreadPoolExecutor(args.at_once) as pool, args.log.open("a") as log:
-        for one in pool.map(lambda number: trial(args.program, number), sorted(left)):
-            print(json.dumps(one), file=log, flush=True)
-            done.append(one)
+        for outcome in pool.map(lambda number: trial(args.program, number), sorted(remaining)):
+            print(json.dumps(outcome), file=log, flush=True)
+            done.append(outcome)
     hits = [t for t in done if t["hit"]]
     flawed = [t for t in done if t["flaw"]]
     print(f"{len(done)} trials, {len(hits)} hit a process, {len(flawed)} failed, "

@@ -20,12 +20,12 @@ from resume_test import checkpoints_of, kill_all, metrics_of, model_of
 
 COUNT = ["model.kind=count", "data.generator=numbers", "data.examples=40000"]
 RATINGS = ["data.examples=20000", "train.batch_size=64"]
-# An epoch takes seconds, so that a signal falls into it.
-CRAWL = ["--stall-chance=1", "--stall=30ms"]
+# These options make an epoch take seconds, so that a signal arrives in the middle of it.
+SLOW_STEPS = ["--stall-chance=1", "--stall=30ms"]
 
 
-def newest(hemiola, out="runs/job"):
-    """What the newest whole checkpoint says of its run."""
+def newest_checkpoint(hemiola, out="runs/job"):
+    """The "run" section of the newest complete checkpoint's manifest, or None if there is none."""
     for path in reversed(checkpoints_of(hemiola, out)):
         try:
             return json.loads((path / "manifest.json").read_text())["run"]
@@ -34,17 +34,17 @@ def newest(hemiola, out="runs/job"):
     return None
 
 
-def ended(run, status):
+def wait_for_exit(run, status):
     try:
-        said = "".join(text or "" for text in run.communicate(timeout=90))
-        assert run.returncode == status, said
-        return said
+        output = "".join(text or "" for text in run.communicate(timeout=90))
+        assert run.returncode == status, output
+        return output
     finally:
         if run.poll() is None:
             end(run)
 
 
-def test_forty_aimed_kills_and_freezes_cost_nothing(hemiola):
+def test_runs_survive_forty_kills_and_freezes_at_critical_moments(hemiola):
     aimed = [n for n in range(48) if edges.AIMS[n % len(edges.AIMS)] != "middle"]
     with concurrent.futures.ThreadPoolExecutor(3) as pool:
         trials = list(pool.map(lambda n: edges.trial(hemiola.program, n), aimed))
@@ -52,115 +52,116 @@ def test_forty_aimed_kills_and_freezes_cost_nothing(hemiola):
     assert len(trials) == 40 and sum(t["hit"] for t in trials) >= 20
 
 
-# ---- orderly ends
+# ---- graceful shutdowns
 
 def four_workers(nodes):
-    """For one worker so few ratings would be one block."""
+    """Four workers in total, because with one worker so few ratings would form a single block."""
     return [f"--nodes={nodes}", f"--workers={4 // nodes}"]
 
 
-def interrupted(hemiola, words, share, how=signal.SIGINT):
-    """Sends the signal when this share of the second epoch is done, or with 0 when that epoch is
-    about to begin. Returns what the run has said."""
-    hemiola.train(*words, "train.epochs=1")
+def interrupt_run(hemiola, args, share, signum=signal.SIGINT):
+    """Starts a run and sends it the signal when `share` of its second epoch is done. If `share` is
+    0, that epoch is about to begin. Returns the run's output."""
+    hemiola.train(*args, "train.epochs=1")
     (hemiola.run_in() / "metrics.jsonl").unlink()
-    run = hemiola.start("train", hemiola.job, *words, *CRAWL, "--resume", EVENTS)
+    run = hemiola.start("train", hemiola.job, *args, *SLOW_STEPS, "--resume", EVENTS)
     wait_until(lambda: hemiola.epochs_done() >= 1, of=[run])
     if share > 0:
         hemiola.wait_for_event(run, "progress",
                                lambda e: (e["epoch"], e["epoch_share"]) >= (2, share))
-    run.send_signal(how)
-    return ended(run, 130)
+    run.send_signal(signum)
+    return wait_for_exit(run, 130)
 
 
-@pytest.mark.parametrize("nodes, how, share", [(1, signal.SIGINT, 0.03), (4, signal.SIGINT, 0.12),
-                                               (4, signal.SIGTERM, 0), (1, signal.SIGUSR1, 0.06)])
-def test_tables_never_do_a_finished_block_again(hemiola, nodes, how, share):
-    words = [*COUNT, "sync.scheme=ssp(2)", f"--nodes={nodes}"]
-    assert "--resume goes on from there" in interrupted(hemiola, words, share, how)
-    hemiola.train(*words, "--resume")
+@pytest.mark.parametrize("nodes, signum, share",
+                         [(1, signal.SIGINT, 0.03), (4, signal.SIGINT, 0.12),
+                          (4, signal.SIGTERM, 0), (1, signal.SIGUSR1, 0.06)])
+def test_a_resumed_run_with_tables_does_not_repeat_finished_blocks(hemiola, nodes, signum, share):
+    args = [*COUNT, "sync.scheme=ssp(2)", f"--nodes={nodes}"]
+    assert "--resume goes on from there" in interrupt_run(hemiola, args, share, signum)
+    hemiola.train(*args, "--resume")
     assert hemiola.summary()["final"]["metrics"] == {"missing": 0, "repeated": 0}
 
 
 @pytest.mark.parametrize("nodes", [1, 4])
-def test_gossip_never_does_a_finished_block_again(hemiola, nodes):
-    words = ["train.batch_size=64", "sync.scheme=gossip", *four_workers(nodes)]
-    interrupted(hemiola, words, 0.12)
-    done = sum(block["values"][1] for block in newest(hemiola)["progress"]["done"])
+def test_a_resumed_gossip_run_does_not_repeat_finished_blocks(hemiola, nodes):
+    args = ["train.batch_size=64", "sync.scheme=gossip", *four_workers(nodes)]
+    interrupt_run(hemiola, args, 0.12)
+    done = sum(block["values"][1] for block in newest_checkpoint(hemiola)["progress"]["done"])
     assert 0 < done < 54_000
-    hemiola.train(*words, "--resume", "train.epochs=2")
-    rest = hemiola.summary()
-    assert rest["samples"] == 2 * 54_000
-    hemiola.train(*words, "train.epochs=1")
+    hemiola.train(*args, "--resume", "train.epochs=2")
+    resumed = hemiola.summary()
+    assert resumed["samples"] == 2 * 54_000
+    hemiola.train(*args, "train.epochs=1")
     steps = hemiola.summary()["delays"]["steps"]
-    assert steps - rest["delays"]["steps"] >= done / 64
+    assert steps - resumed["delays"]["steps"] >= done / 64
 
 
 @pytest.mark.parametrize("nodes", [1, 4])
 @pytest.mark.parametrize("scheme", ["bsp", "allreduce"])
-def test_strict_runs_go_back_to_the_last_epoch_and_come_to_the_same_bits(hemiola, scheme, nodes):
-    words = [*RATINGS, f"sync.scheme={scheme}", "sync.strict=true", *four_workers(nodes),
-             "train.optimizer=adagrad", "train.epochs=6"]
-    hemiola.train(*words, "--out", "whole")
-    # In the first epoch, and after an epoch of which there is no checkpoint.
-    run = hemiola.start("train", hemiola.job, *words, *CRAWL, "train.time=0.2 s")
-    assert "--resume does that part again, which took" in ended(run, 130)
-    run = hemiola.start("train", hemiola.job, *words, "--resume", "--stall-chance=1",
+def test_strict_runs_resume_from_the_last_full_epoch_and_are_bit_identical(hemiola, scheme, nodes):
+    args = [*RATINGS, f"sync.scheme={scheme}", "sync.strict=true", *four_workers(nodes),
+            "train.optimizer=adagrad", "train.epochs=6"]
+    hemiola.train(*args, "--out", "whole")
+    # Stop the run in its first epoch, and then again after an epoch that has no checkpoint yet.
+    run = hemiola.start("train", hemiola.job, *args, *SLOW_STEPS, "train.time=0.2 s")
+    assert "--resume does that part again, which took" in wait_for_exit(run, 130)
+    run = hemiola.start("train", hemiola.job, *args, "--resume", "--stall-chance=1",
                         "--stall=10ms", EVENTS)
     hemiola.wait_for_event(run, "progress", lambda event: event["epoch"] >= 2)
     run.send_signal(signal.SIGINT)
-    ended(run, 130)
-    assert newest(hemiola)["epochs"]
-    hemiola.train(*words, "--resume")
+    wait_for_exit(run, 130)
+    assert newest_checkpoint(hemiola)["epochs"]
+    hemiola.train(*args, "--resume")
     assert model_of(hemiola, "runs/job") == model_of(hemiola, "whole")
     assert metrics_of(hemiola, "runs/job") == metrics_of(hemiola, "whole")
 
 
 def test_the_result_of_an_interrupted_run_is_that_of_the_saved_model(hemiola):
-    interrupted(hemiola, [*COUNT, "--nodes=2"], 0.06)
+    interrupt_run(hemiola, [*COUNT, "--nodes=2"], 0.06)
     summary = hemiola.summary()
     missing = summary["final"]["metrics"]["missing"]
-    left = 4 - len(summary["epochs"]) - summary["share_of_next_epoch"]
-    assert missing == round(2 * 40_000 * left)  # an example counts in two tables
+    epochs_left = 4 - len(summary["epochs"]) - summary["share_of_next_epoch"]
+    assert missing == round(2 * 40_000 * epochs_left)  # an example counts in two tables
     assert [e["metrics"]["missing"] for e in hemiola.events("run_finished")] == [missing]
 
 
 @pytest.mark.parametrize("nodes", [1, 2])
 def test_a_resumed_epoch_counts_the_seconds_of_both_its_parts(hemiola, nodes):
-    words = [*COUNT, *four_workers(nodes)]
-    interrupted(hemiola, words, 0.15)  # 23 steps of 30 ms for each worker
-    run = newest(hemiola)
+    args = [*COUNT, *four_workers(nodes)]
+    interrupt_run(hemiola, args, 0.15)  # 23 steps of 30 ms for each worker
+    run = newest_checkpoint(hemiola)
     assert run["progress"]["done"] and len(run["epochs"]) == 1
-    hemiola.train(*words, "--resume")
+    hemiola.train(*args, "--resume")
     assert hemiola.summary()["epochs"][1]["seconds"] > 0.6
 
 
-def test_one_command_serves_for_the_start_and_for_each_retry(hemiola):
-    words = [*COUNT, "--nodes=2", "train.epochs=3", "train.time=0.5 s", *PACE, "--resume=auto"]
+def test_with_resume_auto_the_same_command_starts_and_continues_a_run(hemiola):
+    args = [*COUNT, "--nodes=2", "train.epochs=3", "train.time=0.5 s", *PACE, "--resume=auto"]
     codes = []
     while not codes or codes[-1] == 130 and len(codes) < 100:
-        codes.append(hemiola.run("train", hemiola.job, *words).returncode)
+        codes.append(hemiola.run("train", hemiola.job, *args).returncode)
     assert codes[0] == 130 and codes[-1] == 0
     assert hemiola.run_in().name == "1"
     assert hemiola.summary()["final"]["metrics"] == {"missing": 0, "repeated": 0}
     assert "is no time; write" in hemiola.refused("train", hemiola.job, "train.time=soon")
 
 
-def test_an_unfinished_epoch_begins_again_if_the_blocks_are_others(hemiola):
-    interrupted(hemiola, ["train.batch_size=64", "--nodes=4"], 0.12)
-    assert newest(hemiola)["progress"]["done"]
+def test_an_unfinished_epoch_restarts_if_the_resumed_run_has_different_blocks(hemiola):
+    interrupt_run(hemiola, ["train.batch_size=64", "--nodes=4"], 0.12)
+    assert newest_checkpoint(hemiola)["progress"]["done"]
     done = hemiola.train("train.batch_size=64", "--nodes=2", "--resume")
     assert "the unfinished epoch begins again" in done.stdout
     assert hemiola.summary()["samples"] == 4 * 54_000
 
 
 def test_a_long_epoch_has_checkpoints_within_it(hemiola):
-    words = [*COUNT, "--nodes=2", "train.epochs=1", "checkpoint.every=0.2 s"]
-    run = hemiola.start("train", hemiola.job, *words, *CRAWL)
-    wait_until(lambda: newest(hemiola), of=[run])
+    args = [*COUNT, "--nodes=2", "train.epochs=1", "checkpoint.every=0.2 s"]
+    run = hemiola.start("train", hemiola.job, *args, *SLOW_STEPS)
+    wait_until(lambda: newest_checkpoint(hemiola), of=[run])
     kill_all(run)
-    assert newest(hemiola)["progress"]["done"]
-    hemiola.train(*words, "--resume")
+    assert newest_checkpoint(hemiola)["progress"]["done"]
+    hemiola.train(*args, "--resume")
     assert hemiola.summary()["final"]["metrics"] == {"missing": 0, "repeated": 0}
 
 
@@ -173,12 +174,13 @@ def test_an_epoch_continues_after_each_checkpoint_within_it(hemiola, scheme):
     assert summary["samples"] == 54_000 and summary["checkpoints"]["written"] > 1
 
 
-def test_equal_replicas_are_kept_once(hemiola):
+def test_a_checkpoint_stores_identical_replicas_only_once(hemiola):
     size = {}
     for scheme in ("allreduce", "gossip"):
         hemiola.train(*RATINGS, "--nodes=2", "--workers=2", "model.dim=32", "train.epochs=1",
                       f"sync.scheme={scheme}")
-        size[scheme] = sum(file["bytes"] for file in newest(hemiola)["replicas"]) / (700 * 33 * 4)
+        size[scheme] = sum(file["bytes"]
+                           for file in newest_checkpoint(hemiola)["replicas"]) / (700 * 33 * 4)
     assert size["allreduce"] < 1.3 and size["gossip"] > 4
 
 
@@ -200,11 +202,13 @@ def fill(folder):
         file.write(bytes(2 << 20))
 
 
-def on_a_disk_that_fills(hemiola, disk, *words, reserve=False):
+def start_and_fill_disk(hemiola, disk, *args, reserve=False):
+    """Starts a run and fills its disk after 8 epochs. Unless `reserve` is set, the disk is nearly
+    full at the start too, so that the run cannot reserve space for its model."""
     if not reserve:
         (disk / "fill").write_bytes(bytes(990_000))
     run = hemiola.start("train", hemiola.job, *RATINGS, *PACE, "--nodes=2", "train.epochs=20",
-                        "--out=disk/run", *words)
+                        "--out=disk/run", *args)
     wait_until(lambda: hemiola.epochs_done("disk/run") >= 1, of=[run])
     (disk / "fill").unlink(missing_ok=True)
     wait_until(lambda: hemiola.epochs_done("disk/run") >= 8, of=[run])
@@ -212,39 +216,40 @@ def on_a_disk_that_fills(hemiola, disk, *words, reserve=False):
     return run
 
 
-def test_a_full_disk_costs_a_checkpoint_and_not_the_run(hemiola, disk):
-    said = ended(on_a_disk_that_fills(hemiola, disk, reserve=True), 0)
-    assert hemiola.summary("disk/run")["checkpoints"]["failed"] == 1, said
-    assert re.search("checkpoint of epoch 20 was not written: .*No space left on device", said)
+def test_a_full_disk_fails_a_checkpoint_but_not_the_run(hemiola, disk):
+    output = wait_for_exit(start_and_fill_disk(hemiola, disk, reserve=True), 0)
+    assert hemiola.summary("disk/run")["checkpoints"]["failed"] == 1, output
+    assert re.search("checkpoint of epoch 20 was not written: .*No space left on device", output)
     assert len(hemiola.summary("disk/run")["epochs"]) == 20
     assert hemiola.run("inspect", "disk/run/model").returncode == 0
 
 
-def test_older_checkpoints_make_room_for_the_model(hemiola, disk):
-    run = on_a_disk_that_fills(hemiola, disk, "checkpoint.every=1 epoch", "checkpoint.keep=99")
-    said = ended(run, 0)
-    assert "No space left on device" in said and "is deleted to make room" in said, said
-    assert len(hemiola.summary("disk/run")["epochs"]) == 20 and newest(hemiola, "disk/run")
+def test_older_checkpoints_are_deleted_to_make_room_for_the_model(hemiola, disk):
+    run = start_and_fill_disk(hemiola, disk, "checkpoint.every=1 epoch", "checkpoint.keep=99")
+    output = wait_for_exit(run, 0)
+    assert "No space left on device" in output and "is deleted to make room" in output, output
+    assert len(hemiola.summary("disk/run")["epochs"]) == 20 and \
+        newest_checkpoint(hemiola, "disk/run")
     assert hemiola.run("inspect", "disk/run/model").returncode == 0
 
 
-def test_a_model_that_does_not_fit_waits_for_room(hemiola, disk):
-    run = on_a_disk_that_fills(hemiola, disk, EVENTS)
+def test_a_run_waits_for_disk_space_if_its_model_does_not_fit(hemiola, disk):
+    run = start_and_fill_disk(hemiola, disk, EVENTS)
     hemiola.wait_for_event(run, "waiting_for_disk_space")
     (disk / "fill").unlink()
-    ended(run, 0)
+    wait_for_exit(run, 0)
     assert hemiola.run("inspect", "disk/run/model").returncode == 0
 
 
-def test_if_no_room_comes_the_run_is_to_be_tried_again(hemiola, disk):
-    said = ended(on_a_disk_that_fills(hemiola, disk, "cluster.patience_s=1", EVENTS), 75)
-    assert hemiola.failure_codes() == {"disk_full"}, said
+def test_a_run_exits_with_the_retry_status_if_the_disk_stays_full(hemiola, disk):
+    output = wait_for_exit(start_and_fill_disk(hemiola, disk, "cluster.patience_s=1", EVENTS), 75)
+    assert hemiola.failure_codes() == {"disk_full"}, output
 
 
 def test_a_node_may_fail_while_the_folder_for_temporary_files_is_full(hemiola, disk):
     if subprocess.run(["unshare", "-m", "true"], check=False).returncode != 0:
         pytest.skip("needs a namespace of mounts")
-    # The test's own folder may be below /tmp, and the program too.
+    # The test's folder and the program may be below /tmp, so bind them elsewhere before hiding it.
     script = ('touch bound && mount --bind "$0" bound && mount --rbind . /mnt && cd /mnt && '
               'mount --bind disk /tmp && exec ./bound "$@"')
     run = subprocess.Popen(["unshare", "-m", "sh", "-c", script, hemiola.program, "train",
@@ -254,30 +259,30 @@ def test_a_node_may_fail_while_the_folder_for_temporary_files_is_full(hemiola, d
     wait_until(lambda: hemiola.epochs_done() >= 1, of=[run])
     fill(disk)
     os.kill(nodes_of(run.pid)[2], signal.SIGKILL)
-    assert "folder for temporary files: No space left on device" in ended(run, 0)
+    assert "folder for temporary files: No space left on device" in wait_for_exit(run, 0)
     assert hemiola.summary()["final"]["metrics"]["missing"] == 0
 
 
-# ---- fleets
+# ---- SkyPilot and Kubeflow
 
 @pytest.mark.parametrize("launcher", ["SkyPilot", "Kubeflow"])
-def test_machines_of_a_fleet_train_together(hemiola, launcher):
+def test_nodes_started_by_skypilot_or_kubeflow_train_together(hemiola, launcher):
     port = free_port()
-    env, rank, words = {
+    env, rank, args = {
         "SkyPilot": ({"SKYPILOT_NUM_NODES": "2", "SKYPILOT_NODE_IPS": "127.0.0.1\n127.0.0.1"},
                      "SKYPILOT_NODE_RANK", [f"--rendezvous=tcp:127.0.0.1:{port}"]),
         "Kubeflow": ({"PET_NNODES": "2", "PET_MASTER_ADDR": "127.0.0.1",
                       "PET_MASTER_PORT": str(port)}, "PET_NODE_RANK", [])}[launcher]
     assert hemiola.refused("train", hemiola.job, env=env) == (
         f"started by {launcher}, but {rank} is missing")
-    nodes = [hemiola.start("train", hemiola.job, *words, env={**env, rank: n}) for n in "01"]
-    assert f"{launcher} has started 2 nodes" in [ended(node, 0) for node in nodes][0]
+    nodes = [hemiola.start("train", hemiola.job, *args, env={**env, rank: n}) for n in "01"]
+    assert f"{launcher} has started 2 nodes" in [wait_for_exit(node, 0) for node in nodes][0]
     assert hemiola.summary()["nodes"] == 2
 
 
 # ---- the terminal
 
-def test_a_node_that_stalls_is_named_with_who_waits_and_how_much(hemiola):
+def test_a_stalling_node_is_reported_with_the_waiting_nodes_and_their_waiting_time(hemiola):
     log = hemiola.folder / "log"
     with log.open("w") as out:
         run = hemiola.start("train", hemiola.job, *RATINGS, *PACE, "--nodes=3",
@@ -300,24 +305,25 @@ def test_a_node_that_stalls_is_named_with_who_waits_and_how_much(hemiola):
         end(run)
 
 
-def test_live_lines_fit_a_narrow_terminal_and_loading_shows(hemiola):
-    ours, theirs = pty.openpty()
-    fcntl.ioctl(theirs, termios.TIOCSWINSZ, struct.pack("4H", 24, 40, 0, 0))
+def test_progress_lines_fit_a_narrow_terminal_and_include_the_loading_phase(hemiola):
+    master_fd, slave_fd = pty.openpty()
+    fcntl.ioctl(slave_fd, termios.TIOCSWINSZ, struct.pack("4H", 24, 40, 0, 0))
     run = hemiola.start("train", hemiola.job, "data.examples=8000000", "train.epochs=1",
-                        stdout=theirs)
-    os.close(theirs)
+                        stdout=slave_fd)
+    os.close(slave_fd)
     shown = b""
     with pytest.raises(OSError):
-        while part := os.read(ours, 65536):
+        while part := os.read(master_fd, 65536):
             shown += part
-    os.close(ours)
-    ended(run, 0)
+    os.close(master_fd)
+    wait_for_exit(run, 0)
     live = re.findall(r"\r([^\r\n\x1b]+)\x1b\[K", shown.decode())
     assert max(map(len, live)) < 40
     assert {"loading", "epoch"} <= {line.split()[0] for line in live}
 
 
 def test_only_settings_that_differ_from_the_defaults_are_shown(hemiola):
-    said = hemiola.train("job.seed=1", "checkpoint.keep=3").stdout
-    assert "[checkpoint] keep = 3\n" in said and "seed" not in said and "[cluster]" not in said
+    output = hemiola.train("job.seed=1", "checkpoint.keep=3").stdout
+    assert "[checkpoint] keep = 3\n" in output and "seed" not in output and \
+        "[cluster]" not in output
     assert "seed = 1" in hemiola.train("-v").stdout

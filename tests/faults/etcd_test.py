@@ -49,7 +49,7 @@ class Etcd:
             self.kill(m)
 
     def call(self, verb, **fields):
-        """A request to the key-value API, as anybody may send it."""
+        """Sends a request to etcd's key-value API, without any credentials."""
         body = json.dumps({name: base64.b64encode(raw).decode() for name, raw in fields.items()})
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         return json.load(opener.open(f"{self.urls[0]}/v3/kv/{verb}", body.encode(), 20))
@@ -68,7 +68,7 @@ def etcd_of_three(hemiola):
     etcd.stop()
 
 
-def test_training_continues_while_members_of_etcd_fail_and_nodes_too(hemiola, etcd):
+def test_training_continues_while_etcd_members_and_nodes_fail(hemiola, etcd):
     # An epoch has 625 steps for three workers, so it lasts over a second on any machine.
     epochs, epochs_without_etcd = 36, 20
     (hemiola.folder / "count.toml").touch()
@@ -78,38 +78,38 @@ def test_training_continues_while_members_of_etcd_fail_and_nodes_too(hemiola, et
     try:
         hemiola.wait_for_event(run, "epoch_finished")
         etcd.kill(0)
-        kill_and_await_replacement(run, nodes_of(run.pid)[0])  # the one that leads
+        kill_and_await_replacement(run, nodes_of(run.pid)[0])  # the leader
         hemiola.wait_for_nodes(run, nodes=3, nodes_lost=1)
 
         for m in (1, 2):
             etcd.kill(m)
-        under_way = hemiola.epochs_done("runs/count") + 1
-        for epoch in range(under_way, under_way + epochs_without_etcd + 1):
+        current_epoch = hemiola.epochs_done("runs/count") + 1
+        for epoch in range(current_epoch, current_epoch + epochs_without_etcd + 1):
             wait_until(lambda n=epoch: hemiola.epochs_done("runs/count") >= n, of=[run])
         for m in range(3):
             etcd.restart(m)
         kill_and_await_replacement(run, nodes_of(run.pid)[2])
-        said = run.communicate(timeout=300)[1]
-        assert run.returncode == 0, said
-        assert "the membership store does not answer" in said, said
+        stderr = run.communicate(timeout=300)[1]
+        assert run.returncode == 0, stderr
+        assert "the membership store does not answer" in stderr, stderr
         summary = hemiola.summary("runs/count")
-        assert summary["survived"]["nodes_lost"] == 2, said
+        assert summary["survived"]["nodes_lost"] == 2, stderr
         assert summary["samples"] == 40_000 * epochs
-        assert summary["final"]["metrics"]["missing"] == 0, said
+        assert summary["final"]["metrics"]["missing"] == 0, stderr
     finally:
         end(run)
 
 
-def test_an_etcd_that_is_not_there_is_reported_before_the_run(hemiola):
-    said = hemiola.refused("train", hemiola.job, "--nodes", "2", "cluster.etcd=http://127.0.0.1:9",
-                           "cluster.join_timeout_s=1", status=75)
-    assert "should hold the membership (`cluster.etcd`), does not answer" in said
-    assert " ms" not in said, "nodes would give different reasons"
+def test_an_unreachable_etcd_is_reported_before_the_run(hemiola):
+    error = hemiola.refused("train", hemiola.job, "--nodes", "2", "cluster.etcd=http://127.0.0.1:9",
+                            "cluster.join_timeout_s=1", status=75)
+    assert "should hold the membership (`cluster.etcd`), does not answer" in error
+    assert " ms" not in error, "a duration would make the error differ between nodes"
 
 
-def blocked_job(hemiola, etcd, victim, *words):
-    """A run that has lost etcd and a node, and has written its emergency checkpoint."""
-    run = hemiola.start("train", hemiola.job, *words, "cluster.etcd=" + ",".join(etcd.urls),
+def start_blocked_job(hemiola, etcd, victim, *args):
+    """Starts a run, kills etcd and the node `victim`, and waits for the emergency checkpoint."""
+    run = hemiola.start("train", hemiola.job, *args, "cluster.etcd=" + ",".join(etcd.urls),
                         "--quiet")
     try:
         wait_until(lambda: hemiola.epochs_done() >= 5, of=[run])
@@ -124,32 +124,32 @@ def blocked_job(hemiola, etcd, victim, *words):
 
 @pytest.mark.parametrize("victim, placement", [(0, "static"), (1, "relocate")])
 def test_survivors_write_a_checkpoint_and_wait_for_etcd(hemiola, etcd, victim, placement):
-    words = [*JOB, "train.epochs=10", f"sync.placement={placement}"]
-    run = blocked_job(hemiola, etcd, victim, *words)
+    args = [*JOB, "train.epochs=10", f"sync.placement={placement}"]
+    run = start_blocked_job(hemiola, etcd, victim, *args)
     try:
-        hemiola.train(*words, "--resume", "runs/job/1/checkpoints/ckpt-000001", "--out", "rescued")
+        hemiola.train(*args, "--resume", "runs/job/1/checkpoints/ckpt-000001", "--out", "rescued")
         assert hemiola.summary("rescued")["resumed"]["epoch"] >= 4
         assert hemiola.summary("rescued")["final"]["metrics"]["missing"] == 0
         for m in range(3):
             etcd.restart(m)
-        said = run.communicate(timeout=120)[1]
-        assert run.returncode == 0 and "an emergency checkpoint of epoch" in said, said
+        stderr = run.communicate(timeout=120)[1]
+        assert run.returncode == 0 and "an emergency checkpoint of epoch" in stderr, stderr
         assert "resumed" not in hemiola.summary()
-        assert hemiola.summary()["final"]["metrics"]["missing"] == 0, said
+        assert hemiola.summary()["final"]["metrics"]["missing"] == 0, stderr
     finally:
         end(run)
 
 
 @pytest.mark.parametrize("scheme", ["rotate", "merge", "allreduce"])
-def test_if_etcd_stays_away_another_try_has_what_was_learnt(hemiola, etcd, scheme):
-    words = ["--nodes=3", f"sync.scheme={scheme}", "train.epochs=12", "train.batch_size=64"]
-    run = blocked_job(hemiola, etcd, 2, *words, *PACE, "cluster.patience_s=5")
+def test_if_etcd_stays_down_the_run_exits_and_resumes_with_its_progress(hemiola, etcd, scheme):
+    args = ["--nodes=3", f"sync.scheme={scheme}", "train.epochs=12", "train.batch_size=64"]
+    run = start_blocked_job(hemiola, etcd, 2, *args, *PACE, "cluster.patience_s=5")
     try:
-        said = run.communicate(timeout=60)[1]
-        assert run.returncode == 75, said
+        stderr = run.communicate(timeout=60)[1]
+        assert run.returncode == 75, stderr
     finally:
         end(run)
-    hemiola.train(*words, "--resume")
+    hemiola.train(*args, "--resume")
     losses = [e["loss"] for e in hemiola.summary()["epochs"]]
     assert hemiola.summary()["resumed"]["epoch"] >= 5 and max(losses[5:]) < losses[3]
 
@@ -160,15 +160,15 @@ def test_when_all_nodes_fail_the_job_begins_again_from_the_newest_checkpoint(hem
     try:
         wait_until(lambda: any(hemiola.run_in().glob("checkpoints/*/manifest.json")), of=[run])
         kill_all_at_once(run)
-        said = run.communicate(timeout=60)[1]
-        assert run.returncode == 0, said
+        stderr = run.communicate(timeout=60)[1]
+        assert run.returncode == 0, stderr
         assert hemiola.summary()["resumed"]["epoch"] >= 2
         assert hemiola.summary()["final"]["metrics"] == {"missing": 0, "repeated": 0}
     finally:
         end(run)
 
 
-def test_a_stranger_who_writes_the_membership_does_not_end_the_job(hemiola, etcd):
+def test_a_forged_membership_in_etcd_does_not_end_the_job(hemiola, etcd):
     run = hemiola.start("train", hemiola.job, *JOB, "cluster.etcd=" + ",".join(etcd.urls),
                         "train.epochs=12", "--quiet")
     try:
@@ -178,16 +178,16 @@ def test_a_stranger_who_writes_the_membership_does_not_end_the_job(hemiola, etcd
         for forged in (job_is_over, first_membership):
             etcd.call("put", key=key, value=forged)
             wait_until(lambda value=forged: etcd.entries()[key] != value, of=[run])
-        said = run.communicate(timeout=120)[1]
-        assert run.returncode == 0 and "without the job's secret" in said, said
+        stderr = run.communicate(timeout=120)[1]
+        assert run.returncode == 0 and "without the job's secret" in stderr, stderr
         assert hemiola.summary()["samples"] == 40_000 * 12
-        assert hemiola.summary()["final"]["metrics"]["missing"] == 0, said
+        assert hemiola.summary()["final"]["metrics"]["missing"] == 0, stderr
         assert (hemiola.run_in() / "model/manifest.json").exists()
     finally:
         end(run)
 
 
-def test_a_single_node_without_a_shared_secret_draws_its_own(hemiola, etcd):
+def test_a_single_node_without_a_shared_secret_generates_its_own(hemiola, etcd):
     for _ in range(2):
         hemiola.train("cluster.max_nodes=2", "cluster.etcd=" + ",".join(etcd.urls),
                       env={"RANK": "0", "WORLD_SIZE": "1"})
@@ -195,7 +195,7 @@ def test_a_single_node_without_a_shared_secret_draws_its_own(hemiola, etcd):
 
 
 def make_certificate(folder, name, authority=None):
-    """Writes NAME.pem and NAME.key. Without an authority the certificate is one itself."""
+    """Writes NAME.pem and NAME.key. Without `authority`, the certificate is a self-signed CA."""
     signed = ["-CA", f"{authority}.pem", "-CAkey", f"{authority}.key",
               "-addext", "subjectAltName=IP:127.0.0.1", "-addext", "basicConstraints=CA:FALSE"]
     subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
@@ -210,7 +210,7 @@ CLIENT = ["cluster.etcd_cert=client.pem", "cluster.etcd_key=client.key"]
 
 @pytest.fixture(name="tls_etcd")
 def etcd_that_demands_client_certificates(hemiola):
-    """The setting that names it. The certificates are in the test's folder."""
+    """Yields the `cluster.etcd` setting for this etcd. Certificates are in the test's folder."""
     if not shutil.which("etcd") or not shutil.which("openssl"):
         pytest.skip("etcd or openssl is not here: apt-get install etcd-server openssl")
     for name, authority in [("ca", None), ("server", "ca"), ("client", "ca"), ("other-ca", None),
@@ -227,7 +227,7 @@ def etcd_that_demands_client_certificates(hemiola):
     end(member)
 
 
-def test_over_tls_the_job_survives_its_leader_and_then_the_failure_of_all_nodes(hemiola, tls_etcd):
+def test_over_tls_the_job_survives_losing_its_leader_and_then_all_nodes(hemiola, tls_etcd):
     run = hemiola.start("train", hemiola.job, *JOB, tls_etcd, CA, *CLIENT, "train.epochs=12",
                         "checkpoint.every=2 epochs", "--quiet")
     try:
@@ -237,16 +237,16 @@ def test_over_tls_the_job_survives_its_leader_and_then_the_failure_of_all_nodes(
         wait_until(lambda: hemiola.epochs_done() >= before + 3, of=[run])
         wait_until(lambda: any(hemiola.run_in().glob("checkpoints/*/manifest.json")), of=[run])
         kill_all_at_once(run)  # only a launcher that can read etcd notices this
-        said = run.communicate(timeout=60)[1]
-        assert run.returncode == 0, said
+        stderr = run.communicate(timeout=60)[1]
+        assert run.returncode == 0, stderr
         assert hemiola.summary()["resumed"]["epoch"] >= 2
-        assert hemiola.summary()["final"]["metrics"]["missing"] == 0, said
+        assert hemiola.summary()["final"]["metrics"]["missing"] == 0, stderr
     finally:
         end(run)
 
 
 def test_wrong_certificates_are_refused_with_the_setting_to_correct(hemiola, tls_etcd):
-    for words, setting in [
+    for args, setting in [
             (CLIENT, "cluster.etcd_ca"),
             (["cluster.etcd_ca=other-ca.pem", *CLIENT], "cluster.etcd_ca"),
             (["cluster.etcd_ca=missing.pem", *CLIENT], "cluster.etcd_ca"),
@@ -258,5 +258,5 @@ def test_wrong_certificates_are_refused_with_the_setting_to_correct(hemiola, tls
             ([CA, CLIENT[0], "cluster.etcd_key=stranger.key"], "cluster.etcd_key"),
             ([CA, tls_etcd.replace("https", "http")], "cluster.etcd"),
             ([CA, "cluster.etcd="], "cluster.etcd")]:
-        said = hemiola.refused("train", hemiola.job, "--nodes=2", tls_etcd, *words)
-        assert f"`{setting}`" in said, words
+        error = hemiola.refused("train", hemiola.job, "--nodes=2", tls_etcd, *args)
+        assert f"`{setting}`" in error, args

@@ -1,4 +1,4 @@
-"""A job of 64 real processes, which is large enough for the heartbeats of a large job."""
+"""A job of 64 real processes, which is enough to use the heartbeat pattern of large jobs."""
 
 import os
 import signal
@@ -15,13 +15,13 @@ VICTIMS = (0, 17, 34, 51)
 
 @pytest.mark.parametrize("scheme", [["sync.scheme=ssp(3)", "sync.placement=static"],
                                     ["sync.scheme=gossip"]], ids=["tables", "gossip"])
-def test_64_processes_lose_four_at_once_and_finish(hemiola, scheme):
+def test_a_job_of_64_processes_finishes_after_four_fail_at_once(hemiola, scheme):
     run = hemiola.start("train", hemiola.job, EVENTS, f"--nodes={NODES}", *scheme,
                         f"train.epochs={EPOCHS}", "train.evaluate_every=0", "sync.copies=2",
                         "train.batch_size=64", "--stall-chance=1", "--stall=20ms")
     try:
         wait_until(hemiola.epochs_done, seconds=300, of=[run])
-        # All are frozen meanwhile, so that the job cannot end before the kills, however late.
+        # Freeze all nodes first, so that the job cannot finish even if the kills are delayed.
         nodes = nodes_of(run.pid)
         for pid in nodes:
             os.kill(pid, signal.SIGSTOP)
@@ -31,11 +31,11 @@ def test_64_processes_lose_four_at_once_and_finish(hemiola, scheme):
         for number, pid in enumerate(nodes):
             if number not in VICTIMS:
                 os.kill(pid, signal.SIGCONT)
-        said = run.communicate(timeout=600)[1]
+        stderr = run.communicate(timeout=600)[1]
     finally:
         end(run)
-    assert run.returncode == 0, said
+    assert run.returncode == 0, stderr
     summary = hemiola.summary()
-    assert summary["survived"]["nodes_lost"] >= len(VICTIMS), said
+    assert summary["survived"]["nodes_lost"] >= len(VICTIMS), stderr
     # Each block counts once in each epoch.
-    assert summary["samples"] == SAMPLES * EPOCHS, said
+    assert summary["samples"] == SAMPLES * EPOCHS, stderr

@@ -9,7 +9,7 @@ import pytest
 from conftest import PACE, end, wait_until
 from namespaces import ADDRESS, ip, three_machines
 
-SPACES = [f"hemiola-cut-{n}" for n in range(3)]
+NAMESPACES = [f"hemiola-cut-{n}" for n in range(3)]
 SWITCH = "hemiola-cut-switch"
 JOB = ["data.kind=synthetic", "data.generator=numbers", "data.examples=40000", "model.kind=count",
        "train.evaluate_every=0", "sync.scheme=async", "sync.copies=2", "cluster.workers=1",
@@ -26,21 +26,21 @@ def set_link(n, state):
     ip("-n", SWITCH, "link", "set", f"port{n}", state)
 
 
-def deafen(n, *others):
-    """What the others send does not arrive at the node any more; nobody is told."""
+def drop_incoming(n, *others):
+    """Makes node `n` silently drop all packets that it receives from the nodes `others`."""
     if not shutil.which("nft"):
         pytest.skip("nft is not here: apt-get install nftables")
     from_others = ", ".join(ADDRESS.format(o + 1) for o in others)
     rules = ("table inet cut { chain in { type filter hook input priority 0;"
              f" ip saddr {{ {from_others} }} drop; }}; }}")
-    subprocess.run(["ip", "netns", "exec", SPACES[n], "nft", rules], check=True)
+    subprocess.run(["ip", "netns", "exec", NAMESPACES[n], "nft", rules], check=True)
 
 
-def run_etcd(hemiola, space, address):
+def run_etcd(hemiola, namespace, address):
     if not shutil.which("etcd"):
         pytest.skip("etcd is not here: apt-get install etcd-server")
     url = f"http://{address}:2379"
-    etcd = subprocess.Popen(["ip", "netns", "exec", space, "etcd", "--listen-client-urls", url,
+    etcd = subprocess.Popen(["ip", "netns", "exec", namespace, "etcd", "--listen-client-urls", url,
                              "--advertise-client-urls", url, "--data-dir", hemiola.folder / "etcd",
                              "--log-level", "error"])
     yield url
@@ -49,7 +49,7 @@ def run_etcd(hemiola, space, address):
 
 @pytest.fixture(name="etcd_at_1")
 def etcd_beside_node_1(hemiola, network):
-    yield from run_etcd(hemiola, SPACES[1], ADDRESS.format(2))
+    yield from run_etcd(hemiola, NAMESPACES[1], ADDRESS.format(2))
 
 
 @pytest.fixture(name="etcd_for_all")
@@ -69,102 +69,102 @@ class Cluster:
         secret.write_text("a secret of this test")
         secret.chmod(0o600)
         self.nodes = []
-        for n, space in enumerate(SPACES):
+        for n, namespace in enumerate(NAMESPACES):
             env = {"RANK": str(n), "WORLD_SIZE": "3", "MASTER_ADDR": ADDRESS.format(1),
                    "MASTER_PORT": "29517"}
             self.nodes.append(subprocess.Popen(
-                ["ip", "netns", "exec", space, hemiola.program, "train", "job.toml", *JOB,
+                ["ip", "netns", "exec", namespace, hemiola.program, "train", "job.toml", *JOB,
                  "cluster.secret_file=secret", *settings, "--quiet", "--out", f"out{n}",
                  f"--events=events{n}"],
                 cwd=self.folder, env=hemiola.environment(env), text=True,
                 stdout=subprocess.DEVNULL, stderr=subprocess.PIPE))
 
     def epochs(self):
-        """That some node has recorded: the one that leads does."""
+        """The largest number of epochs that any node has recorded. Only a leader records them."""
         histories = self.folder.glob("out*/metrics.jsonl")
         return max((len(h.read_text().splitlines()) for h in histories), default=0)
 
     def await_epochs(self, count):
         wait_until(lambda: self.epochs() >= count, of=self.nodes)
 
-    def ended(self, n, seconds):
-        """What a node said that ends within so long, and its exit status."""
-        said = self.nodes[n].communicate(timeout=seconds)[1]
-        return said, self.nodes[n].returncode
+    def wait_for_exit(self, n, seconds):
+        """Waits up to `seconds` for node `n` to exit. Returns its stderr and its exit status."""
+        stderr = self.nodes[n].communicate(timeout=seconds)[1]
+        return stderr, self.nodes[n].returncode
 
     def stop(self):
         for node in self.nodes:
             end(node)
 
 
-def test_who_is_cut_from_the_leader_ends_and_says_so_and_the_others_continue(hemiola, network):
+def test_a_node_cut_off_from_the_leader_exits_and_the_others_continue(hemiola, network):
     cluster = Cluster(hemiola, "train.epochs=40")
     try:
         cluster.await_epochs(5)
         set_link(2, "down")
-        said, status = cluster.ended(2, seconds=15)
-        assert status != 0 and "node 0 was lost: node 0 is silent for" in said, said
-        assert "it kept the membership" in said, said
-        said, status = cluster.ended(0, seconds=120)
-        assert status == 0, said
+        stderr, status = cluster.wait_for_exit(2, seconds=15)
+        assert status != 0 and "node 0 was lost: node 0 is silent for" in stderr, stderr
+        assert "it kept the membership" in stderr, stderr
+        stderr, status = cluster.wait_for_exit(0, seconds=120)
+        assert status == 0, stderr
         summary = hemiola.summary("out0")
-        assert summary["survived"]["nodes_lost"] == 1, said
-        # Each has a folder of its own here, and yet the leader's has all parts.
-        assert summary["checkpoints"]["written"] > summary["checkpoints"]["failed"] == 0, said
-        assert hemiola.run("inspect", "out0").returncode == 0, said
+        assert summary["survived"]["nodes_lost"] == 1, stderr
+        # Each node has its own folder here, but the leader's folder still gets all shards.
+        assert summary["checkpoints"]["written"] > summary["checkpoints"]["failed"] == 0, stderr
+        assert hemiola.run("inspect", "out0").returncode == 0, stderr
     finally:
         cluster.stop()
 
 
-def test_a_leader_that_is_cut_off_alone_does_not_train_on_what_it_has(hemiola, network):
+def test_a_leader_that_is_cut_off_from_all_other_nodes_stops_training(hemiola, network):
     cluster = Cluster(hemiola, "train.epochs=20000")
     try:
         cluster.await_epochs(5)
         set_link(0, "down")
-        said, status = cluster.ended(0, seconds=20)
-        assert status == 75 and hemiola.failure_codes("events0") == {"cut_off"}, said
+        stderr, status = cluster.wait_for_exit(0, seconds=20)
+        assert status == 75 and hemiola.failure_codes("events0") == {"cut_off"}, stderr
         for n in (1, 2):
-            assert cluster.ended(n, seconds=20)[1] != 0
+            assert cluster.wait_for_exit(n, seconds=20)[1] != 0
     finally:
         cluster.stop()
 
 
-@pytest.mark.parametrize("cut", [lambda: set_link(0, "down"), lambda: deafen(0, 1, 2)],
+@pytest.mark.parametrize("cut", [lambda: set_link(0, "down"), lambda: drop_incoming(0, 1, 2)],
                          ids=["link", "firewall"])
-def test_with_etcd_the_side_that_has_it_continues_whoever_led(hemiola, etcd_at_1, cut):
+def test_the_side_that_reaches_etcd_continues_even_without_the_leader(hemiola, etcd_at_1, cut):
     cluster = Cluster(hemiola, f"cluster.etcd={etcd_at_1}", "train.epochs=36",
                       "cluster.patience_s=10")
     try:
         cluster.await_epochs(5)
         cut()
-        said, status = cluster.ended(0, seconds=30)  # 2 s of silence, and its patience
-        assert status == 75 and hemiola.failure_codes("events0") == {"cut_off"}, said
-        assert "the membership store has not answered for" in said, said
-        said, status = cluster.ended(1, seconds=120)
-        assert status == 0 and hemiola.memberships("events1")[-1] == 2, said
+        stderr, status = cluster.wait_for_exit(0, seconds=30)  # 2 s of silence plus patience_s
+        assert status == 75 and hemiola.failure_codes("events0") == {"cut_off"}, stderr
+        assert "the membership store has not answered for" in stderr, stderr
+        stderr, status = cluster.wait_for_exit(1, seconds=120)
+        assert status == 0 and hemiola.memberships("events1")[-1] == 2, stderr
     finally:
         cluster.stop()
 
 
-def test_of_two_who_cannot_talk_to_each_other_one_goes_though_both_have_etcd(hemiola, etcd_at_1):
+def test_one_of_two_disconnected_nodes_is_removed_although_both_reach_etcd(hemiola, etcd_at_1):
     cluster = Cluster(hemiola, f"cluster.etcd={etcd_at_1}", "train.epochs=36")
     try:
         cluster.await_epochs(5)
-        deafen(2, 0)  # one way is enough
-        said, status = cluster.ended(2, seconds=30)
-        assert status == 75 and hemiola.failure_codes("events2") == {"removed"}, said
-        said, status = cluster.ended(0, seconds=120)
-        assert status == 0 and hemiola.memberships("events0")[-1] == 2, said
+        drop_incoming(2, 0)  # blocking one direction is enough
+        stderr, status = cluster.wait_for_exit(2, seconds=30)
+        assert status == 75 and hemiola.failure_codes("events2") == {"removed"}, stderr
+        stderr, status = cluster.wait_for_exit(0, seconds=120)
+        assert status == 0 and hemiola.memberships("events0")[-1] == 2, stderr
     finally:
         cluster.stop()
 
 
-def test_a_deaf_leader_that_reaches_etcd_evicts_nobody_and_is_removed_itself(hemiola, etcd_for_all):
+def test_a_leader_that_receives_only_from_etcd_is_removed_and_evicts_nobody(hemiola, etcd_for_all):
     cluster = Cluster(hemiola, f"cluster.etcd={etcd_for_all}", "train.epochs=20")
     try:
         cluster.await_epochs(5)
-        deafen(0, 1, 2)
-        assert [cluster.ended(n, seconds=120)[1] for n in range(3)] == [75, 0, 0]
+        drop_incoming(0, 1, 2)
+        assert [cluster.wait_for_exit(n, seconds=120)[1] for n in range(3)] == [75, 0, 0]
         summary = hemiola.summary("out1")
         assert summary["survived"]["nodes_lost"] == 1 and summary["survived"]["rows_lost"] == 0
         assert summary["final"]["metrics"]["missing"] == 0

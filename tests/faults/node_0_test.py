@@ -38,7 +38,7 @@ def wait_for_epochs(hemiola, count, processes):
     wait_until(lambda: hemiola.epochs_done() >= target, of=processes)
 
 
-def check_every_epoch_is_whole(summary):
+def check_every_epoch_is_complete(summary):
     epochs = summary["epochs"]
     assert [epoch["epoch"] for epoch in epochs] == list(range(1, len(epochs) + 1))
     assert {epoch["samples"] for epoch in epochs} == {EXAMPLES}
@@ -48,10 +48,10 @@ def check_every_epoch_is_whole(summary):
 def launcher_of_three_machines(hemiola):
     name, started = f"hemiola-hosts-{os.getpid()}", []
 
-    def launch(*words):
+    def launch(*args):
         hemiola.write("job.toml", JOB)
         options = host_options(name, hemiola.folder)
-        started.append(hemiola.start("train", hemiola.job, *PACE, *options, *words))
+        started.append(hemiola.start("train", hemiola.job, *PACE, *options, *args))
         wait_for_epochs(hemiola, 2, started)
         return started[0]
 
@@ -69,12 +69,12 @@ def test_on_hosts_node_0_is_replaced_and_another_node_joins(hemiola, launch_on_h
     hemiola.wait_for_nodes(launcher, nodes=4, nodes_joined=2)
     wait_for_epochs(hemiola, 2, [launcher])
     launcher.send_signal(signal.SIGINT)
-    output, said = launcher.communicate(timeout=60)
-    assert launcher.returncode == 130, said
+    output, stderr = launcher.communicate(timeout=60)
+    assert launcher.returncode == 130, stderr
     assert output.count("a line from the login script\n") == 5 and "result:" in output
     summary = hemiola.summary()
     assert (summary["survived"]["nodes_lost"], summary["survived"]["nodes_joined"]) == (1, 2)
-    check_every_epoch_is_whole(summary)
+    check_every_epoch_is_complete(summary)
     assert [event["epochs"] for event in hemiola.events("run_finished")] == [len(summary["epochs"])]
 
 
@@ -97,7 +97,7 @@ def test_on_hosts_a_replacement_that_comes_too_late_is_not_awaited(hemiola):
             end(launcher)
 
 
-def test_nodes_that_need_a_silent_launcher_give_up(hemiola, launch_on_hosts):
+def test_nodes_give_up_if_the_launcher_is_frozen_when_a_node_fails(hemiola, launch_on_hosts):
     launcher = launch_on_hosts("cluster.patience_s=1")
     wrappers = [processes_on(n, hemiola.folder)[0] for n in range(3)]
     launcher.send_signal(signal.SIGSTOP)
@@ -105,8 +105,8 @@ def test_nodes_that_need_a_silent_launcher_give_up(hemiola, launch_on_hosts):
     os.kill(children(wrappers[2])[0], signal.SIGKILL)
     wait_until(lambda: not any(map(alive, wrappers)))
     launcher.send_signal(signal.SIGCONT)
-    said = launcher.communicate(timeout=60)[1]
-    assert launcher.returncode == 75, said
+    stderr = launcher.communicate(timeout=60)[1]
+    assert launcher.returncode == 75, stderr
 
 
 @pytest.fixture(name="start_rank")
@@ -114,10 +114,10 @@ def external_launcher(hemiola):
     hemiola.write("job.toml", JOB)
     port, started = free_port(), []
 
-    def start(rank, *words):
+    def start(rank, *args):
         environment = {"RANK": str(rank), "WORLD_SIZE": "2", "MASTER_ADDR": "127.0.0.1",
                        "MASTER_PORT": str(port)}
-        started.append(hemiola.start("train", hemiola.job, EVENTS, *words, env=environment))
+        started.append(hemiola.start("train", hemiola.job, EVENTS, *args, env=environment))
         return started[-1]
 
     yield start
@@ -126,9 +126,9 @@ def external_launcher(hemiola):
 
 
 def finish(nodes, status=0):
-    said = [node.communicate(timeout=120)[1] for node in nodes]
-    assert [node.returncode for node in nodes] == [status] * len(nodes), said
-    return said
+    stderr = [node.communicate(timeout=120)[1] for node in nodes]
+    assert [node.returncode for node in nodes] == [status] * len(nodes), stderr
+    return stderr
 
 
 @pytest.mark.quick
@@ -151,7 +151,7 @@ def test_with_a_shared_folder_node_0_may_fail_nodes_join_and_the_job_runs_again(
         node.send_signal(signal.SIGTERM)
     finish(nodes, status=130)
     assert hemiola.summary()["survived"]["nodes_lost"] == 1
-    check_every_epoch_is_whole(hemiola.summary())
+    check_every_epoch_is_complete(hemiola.summary())
 
     finish([start_rank(rank, *store, "train.epochs=3") for rank in range(2)])
     assert len(hemiola.summary("runs/job")["epochs"]) == 3
@@ -173,10 +173,10 @@ def test_the_files_of_a_job_that_failed_long_ago_do_not_block_the_next(hemiola, 
     assert len(hemiola.summary()["epochs"]) == 3
 
 
-def test_a_job_says_once_that_it_depends_on_node_0_and_what_to_set(start_rank):
-    def warnings(*words):
-        said = finish([start_rank(rank, "train.epochs=1", *words) for rank in range(2)])
-        return [line for line in "".join(said).splitlines() if "loss of node 0" in line]
+def test_a_job_that_depends_on_node_0_warns_once_and_names_the_settings_to_fix_it(start_rank):
+    def warnings(*args):
+        stderr = finish([start_rank(rank, "train.epochs=1", *args) for rank in range(2)])
+        return [line for line in "".join(stderr).splitlines() if "loss of node 0" in line]
 
     warning, = warnings()
     assert "cluster.membership_dir" in warning and "cluster.etcd" in warning
@@ -184,7 +184,7 @@ def test_a_job_says_once_that_it_depends_on_node_0_and_what_to_set(start_rank):
     assert not warnings("cluster.on_loss=end")
 
 
-def test_unusable_stores_are_refused(hemiola):
+def test_unusable_membership_stores_are_refused(hemiola):
     two = ["train", hemiola.job, "--nodes=2", "cluster.membership_dir=job.toml/members"]
     assert "only one" in hemiola.refused(*two, "cluster.etcd=http://localhost:1")
     done = hemiola.run(*two)

@@ -11,8 +11,8 @@ import pytest
 from conftest import end, free_port
 
 
-def told(rank, port):
-    """What torchrun tells a node of two."""
+def torchrun_env(rank, port):
+    """The environment variables that torchrun sets for one of two nodes."""
     return {"RANK": str(rank), "WORLD_SIZE": "2", "MASTER_ADDR": "127.0.0.1",
             "MASTER_PORT": str(port)}
 
@@ -22,7 +22,7 @@ def test_another_user_of_this_machine_cannot_become_a_node(hemiola):
         pytest.skip("only root can act as another user")
     port = free_port()
     nobody = pwd.getpwnam("nobody")
-    first = hemiola.start("train", hemiola.job, env=told(0, port))
+    first = hemiola.start("train", hemiola.job, env=torchrun_env(0, port))
     try:
         with tempfile.TemporaryDirectory() as folder:
             shutil.copy(hemiola.program, folder)
@@ -30,16 +30,16 @@ def test_another_user_of_this_machine_cannot_become_a_node(hemiola):
             shutil.chown(folder, nobody.pw_uid)
             stranger = subprocess.run(
                 [f"{folder}/hemiola", "train", "job.toml", "--quiet"], cwd=folder, text=True,
-                env=told(1, port), capture_output=True, timeout=60, check=False,
+                env=torchrun_env(1, port), capture_output=True, timeout=60, check=False,
                 user=nobody.pw_uid, group=nobody.pw_gid, extra_groups=[])
             assert sorted(os.listdir(folder)) == ["hemiola", "job.toml"]
         assert stranger.returncode == 1 and stranger.stderr.count("\n") == 1, stranger
         assert "node 0 refused this node: the two have different secrets" in stranger.stderr
-        second = hemiola.run("train", hemiola.job, env=told(1, port))
+        second = hemiola.run("train", hemiola.job, env=torchrun_env(1, port))
         assert second.returncode == 0, second.stderr
-        said = "".join(first.communicate(timeout=60))
-        assert first.returncode == 0, said
-        assert "refused node 1: the two have different secrets" in said, said
+        output = "".join(first.communicate(timeout=60))
+        assert first.returncode == 0, output
+        assert "refused node 1: the two have different secrets" in output, output
         assert hemiola.summary()["nodes"] == 2
     finally:
         end(first)

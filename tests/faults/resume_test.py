@@ -15,24 +15,24 @@ from model_files import damage_values, flip_bit, largest_shard
 pytestmark = pytest.mark.slow
 
 EPOCHS = 6
-EVERY = ["checkpoint.every=1 epoch", f"train.epochs={EPOCHS}"]
-FULL = ["sync.strict=true", "train.optimizer=adagrad"]
-# Where a resumed run is promised to come to the same bits.
+EVERY_EPOCH = ["checkpoint.every=1 epoch", f"train.epochs={EPOCHS}"]
+STRICT = ["sync.strict=true", "train.optimizer=adagrad"]
+# The configurations in which a resumed run is guaranteed to be bit-identical to an unbroken one.
 EXACT = {
-    "bsp strict": ["--nodes", "3", *FULL, "sync.scheme=bsp"],
-    "bsp strict, 2 workers": ["--nodes", "2", "--workers", "2", *FULL, "sync.scheme=bsp"],
-    "allreduce": ["--nodes", "3", *FULL, "sync.scheme=allreduce"],
-    "allreduce, coded": ["--nodes", "3", *FULL, "sync.scheme=allreduce",
+    "bsp strict": ["--nodes", "3", *STRICT, "sync.scheme=bsp"],
+    "bsp strict, 2 workers": ["--nodes", "2", "--workers", "2", *STRICT, "sync.scheme=bsp"],
+    "allreduce": ["--nodes", "3", *STRICT, "sync.scheme=allreduce"],
+    "allreduce, coded": ["--nodes", "3", *STRICT, "sync.scheme=allreduce",
                          "sync.compress=quantise(4)"],
-    "local": ["--nodes", "3", *FULL, "sync.scheme=local(8)"],
-    "local, coded": ["--nodes", "2", *FULL, "sync.scheme=local(8)", "sync.compress=topk(0.1)"],
-    "outer": ["--nodes", "2", *FULL, "sync.scheme=outer(16)", "sync.outer_momentum=0.9"],
+    "local": ["--nodes", "3", *STRICT, "sync.scheme=local(8)"],
+    "local, coded": ["--nodes", "2", *STRICT, "sync.scheme=local(8)", "sync.compress=topk(0.1)"],
+    "outer": ["--nodes", "2", *STRICT, "sync.scheme=outer(16)", "sync.outer_momentum=0.9"],
     "one worker": ["train.optimizer=adagrad"],
 }
 
 
 def model_of(hemiola, out):
-    """The bits of a run's model."""
+    """The bytes of each tensor file of a run's model."""
     folder = hemiola.run_in(out) / "model"
     return {p.name: p.read_bytes() for p in folder.glob("*.safetensors")}
 
@@ -49,40 +49,40 @@ def checkpoints_of(hemiola, out):
     return sorted((hemiola.run_in(out) / "checkpoints").glob("ckpt-*"))
 
 
-@pytest.mark.parametrize("words", EXACT.values(), ids=EXACT.keys())
+@pytest.mark.parametrize("args", EXACT.values(), ids=EXACT.keys())
 @pytest.mark.quick
-def test_a_run_that_is_resumed_comes_to_the_same_bits(hemiola, words):
-    hemiola.train(*words, *EVERY, "--out", "whole")
-    hemiola.train(*words, *EVERY, "train.epochs=2", "--out", "parts")
-    # The last epoch of the first part may differ in nothing but that it is its last.
+def test_a_resumed_run_is_bit_identical_to_an_uninterrupted_one(hemiola, args):
+    hemiola.train(*args, *EVERY_EPOCH, "--out", "whole")
+    hemiola.train(*args, *EVERY_EPOCH, "train.epochs=2", "--out", "parts")
+    # An epoch must compute the same result whether or not it is the last one of a part.
     for before, upto in (2, 4), (4, EPOCHS):
-        hemiola.train(*words, *EVERY, f"train.epochs={upto}", "--out", "parts", "--resume")
+        hemiola.train(*args, *EVERY_EPOCH, f"train.epochs={upto}", "--out", "parts", "--resume")
         summary = hemiola.summary("parts")
         assert (summary["resumed"]["epoch"], len(summary["epochs"])) == (before, upto)
     assert model_of(hemiola, "parts") == model_of(hemiola, "whole")
     assert metrics_of(hemiola, "parts") == metrics_of(hemiola, "whole")
 
 
-@pytest.mark.parametrize("words", [[], ["--nodes=2"], EXACT["allreduce"]], ids=" ".join)
-def test_what_was_learnt_until_an_interrupt_is_what_a_resumed_run_begins_with(hemiola, words):
-    # Wherever it comes: evaluation takes about as long as training.
-    words = ["data.examples=4000", "--quiet", *words]
+@pytest.mark.parametrize("args", [[], ["--nodes=2"], EXACT["allreduce"]], ids=" ".join)
+def test_an_interrupted_run_saves_all_finished_epochs_in_its_checkpoint(hemiola, args):
+    # Evaluation takes about as long as training here, so the interrupt may arrive during either.
+    args = ["data.examples=4000", "--quiet", *args]
     epochs = 20
-    hemiola.train(*words, f"train.epochs={epochs}")
+    hemiola.train(*args, f"train.epochs={epochs}")
     for _ in range(4):
-        run = hemiola.start("train", hemiola.job, *words, "train.epochs=1000000", "--resume",
+        run = hemiola.start("train", hemiola.job, *args, "train.epochs=1000000", "--resume",
                             "job/1")
         wait_until(lambda: hemiola.epochs_done() > epochs + 20, of=[run])
         run.send_signal(signal.SIGINT)
-        said = run.communicate(timeout=20)
-        assert run.returncode == 130, said
+        output = run.communicate(timeout=20)
+        assert run.returncode == 130, output
         epochs = len(hemiola.summary()["epochs"])
         newest = checkpoints_of(hemiola, "runs/job")[-1]
         saved = json.loads((newest / "manifest.json").read_text())["run"]
         assert len(saved["epochs"]) == epochs
 
 
-def test_a_run_that_is_interrupted_in_its_first_epoch_continues(hemiola):
+def test_a_run_that_is_interrupted_in_its_first_epoch_can_be_resumed(hemiola):
     run = hemiola.start("train", hemiola.job, "--quiet", "train.epochs=2", EVENTS,
                         "--stall-chance=1", "--stall=1s", "data.examples=2000000")
     hemiola.wait_for_event(run, "progress")
@@ -93,8 +93,9 @@ def test_a_run_that_is_interrupted_in_its_first_epoch_continues(hemiola):
     assert len(hemiola.summary()["epochs"]) == 2
 
 
-# What is drawn, too, is what an uninterrupted run draws: negatives, dropped words, order of blocks.
-DRAWING = {
+# These models make random choices: negative samples, dropped words and the order of blocks. A
+# resumed run must make the same choices as an uninterrupted one.
+RANDOMIZED_JOBS = {
     "kge": ("""
 [data]
 kind = "triples"
@@ -116,30 +117,30 @@ dim = 8
 }
 
 
-@pytest.mark.parametrize("model, scheme", [(m, s) for m, (_, schemes) in DRAWING.items()
+@pytest.mark.parametrize("model, scheme", [(m, s) for m, (_, schemes) in RANDOMIZED_JOBS.items()
                                            for s in schemes])
-def test_what_is_drawn_is_the_same_after_resuming(hemiola, model, scheme):
-    chance = random.Random(model)
+def test_random_choices_are_the_same_after_resuming(hemiola, model, scheme):
+    rng = random.Random(model)
     names = [f"n{i}" for i in range(60)]
     hemiola.write("facts.txt", "".join(
-        f"{chance.choice(names)}\tr{chance.randrange(3)}\t{chance.choice(names)}\n"
+        f"{rng.choice(names)}\tr{rng.randrange(3)}\t{rng.choice(names)}\n"
         for _ in range(1500)))
-    hemiola.write("text.txt", " ".join(chance.choice(names) for _ in range(6000)))
-    hemiola.job = hemiola.write("job.toml", DRAWING[model][0])
-    words = ["--nodes", "2", "sync.strict=true", f"sync.scheme={scheme}", "train.epochs=6",
-             "checkpoint.every=1 epoch", "checkpoint.keep=9", "train.evaluate_every=0"]
-    hemiola.train(*words)
-    whole = model_of(hemiola, "runs/job")
+    hemiola.write("text.txt", " ".join(rng.choice(names) for _ in range(6000)))
+    hemiola.job = hemiola.write("job.toml", RANDOMIZED_JOBS[model][0])
+    args = ["--nodes", "2", "sync.strict=true", f"sync.scheme={scheme}", "train.epochs=6",
+            "checkpoint.every=1 epoch", "checkpoint.keep=9", "train.evaluate_every=0"]
+    hemiola.train(*args)
+    reference = model_of(hemiola, "runs/job")
     for later in checkpoints_of(hemiola, "runs/job")[1:]:
         shutil.rmtree(later)
-    hemiola.train(*words, "--resume")
+    hemiola.train(*args, "--resume")
     assert hemiola.summary()["resumed"]["epoch"] < len(hemiola.summary()["epochs"]) == 6
-    assert model_of(hemiola, "runs/job") == whole
+    assert model_of(hemiola, "runs/job") == reference
 
 
-# The data are read again in another order and with more in them: what was learnt stays with the
-# names that it was learnt for.
-GROWN = {
+# The settings of a first run, and the changes to them when it is resumed with reordered and larger
+# data. Each learnt row must stay attached to its name.
+RESUME_CASES = {
     "bsp": (["cluster.nodes=2", "sync.scheme=bsp"], []),
     "rotate to static": (["cluster.nodes=3", "sync.scheme=ssp(2)"], ["sync.placement=static"]),
     "static to rotate": (["cluster.nodes=2", "sync.scheme=ssp(2)", "sync.placement=static"],
@@ -152,9 +153,9 @@ GROWN = {
 }
 
 
-@pytest.mark.parametrize("then, now", GROWN.values(), ids=GROWN.keys())
-def test_a_graph_may_be_reordered_and_grow(hemiola, then, now):
-    chance = random.Random(1)
+@pytest.mark.parametrize("settings, changes", RESUME_CASES.values(), ids=RESUME_CASES.keys())
+def test_a_run_resumes_on_a_reordered_graph_with_new_entities(hemiola, settings, changes):
+    rng = random.Random(1)
     facts = [f"e{i}\tr{k}\te{(i + 7 * k + i * k % 5) % 200}\n" for i in range(200)
              for k in range(12)]
     hemiola.write("old.txt", "".join(facts))
@@ -169,26 +170,26 @@ kind = "kge"
 dim = 16
 negatives = 20
 """)
-    hemiola.train(*then, "train.epochs=30")
-    learnt = hemiola.summary()["final"]["metrics"]["mrr"]
+    hemiola.train(*settings, "train.epochs=30")
+    mrr_before = hemiola.summary()["final"]["metrics"]["mrr"]
     # Entity 3 is gone, and there are new ones.
     facts = [f for f in facts if "e3\t" not in f and not f.endswith("e3\n")]
-    facts += [f"new{i}\tr{i % 12}\te{chance.randrange(4, 200)}\n" for i in range(20)]
-    chance.shuffle(facts)
+    facts += [f"new{i}\tr{i % 12}\te{rng.randrange(4, 200)}\n" for i in range(20)]
+    rng.shuffle(facts)
     hemiola.write("facts.txt", "".join(facts))
     hemiola.write("old.txt", "".join(f for f in facts if "new" not in f))
-    done = hemiola.train(*then, *now, "train.epochs=31", "--resume")
+    done = hemiola.train(*settings, *changes, "train.epochs=31", "--resume")
     assert "resumes with 20 new entities\n" in done.stdout
     assert "; 1 entities are not in the training set\n" in done.stdout
-    assert hemiola.summary()["final"]["metrics"]["mrr"] > 0.9 * learnt > 0.5
+    assert hemiola.summary()["final"]["metrics"]["mrr"] > 0.9 * mrr_before > 0.5
 
 
-@pytest.mark.parametrize("then, now", GROWN.values(), ids=GROWN.keys())
-def test_ratings_may_be_of_more_users(hemiola, then, now):
-    chance = random.Random(1)
-    taste = [[chance.gauss(0, 1) for _ in range(2)] for _ in range(400)]
-    old = [f"{u} {i} {sum(a * b for a, b in zip(taste[u], taste[200 + i])):.3f}\n"
-           for u in range(200) for i in range(200) if chance.random() < 0.3]
+@pytest.mark.parametrize("settings, changes", RESUME_CASES.values(), ids=RESUME_CASES.keys())
+def test_a_run_resumes_on_ratings_with_new_users(hemiola, settings, changes):
+    rng = random.Random(1)
+    factors = [[rng.gauss(0, 1) for _ in range(2)] for _ in range(400)]
+    old = [f"{u} {i} {sum(a * b for a, b in zip(factors[u], factors[200 + i])):.3f}\n"
+           for u in range(200) for i in range(200) if rng.random() < 0.3]
     hemiola.write("ratings.txt", "".join(old))
     hemiola.write("old.txt", "".join(old))
     hemiola.job = hemiola.write("job.toml", """
@@ -200,51 +201,51 @@ test = "old.txt"
 kind = "mf"
 dim = 4
 """)
-    hemiola.train(*then, "train.epochs=30")
-    learnt = rmse_of(hemiola.summary())
-    more = [f"{u} {chance.randrange(200)} {chance.gauss(0, 1):.3f}\n" for u in range(200, 220)]
-    chance.shuffle(old)
-    hemiola.write("ratings.txt", "".join(old + more))
-    done = hemiola.train(*then, *now, "train.epochs=31", "--resume")
+    hemiola.train(*settings, "train.epochs=30")
+    rmse_before = rmse_of(hemiola.summary())
+    new_ratings = [f"{u} {rng.randrange(200)} {rng.gauss(0, 1):.3f}\n" for u in range(200, 220)]
+    rng.shuffle(old)
+    hemiola.write("ratings.txt", "".join(old + new_ratings))
+    done = hemiola.train(*settings, *changes, "train.epochs=31", "--resume")
     assert "resumes with 20 new users\n" in done.stdout
-    assert rmse_of(hemiola.summary()) < 1.1 * learnt < 0.8
+    assert rmse_of(hemiola.summary()) < 1.1 * rmse_before < 0.8
 
 
-def test_a_complete_run_is_trained_on_with_new_ratings_and_forgets_nobody(hemiola):
-    chance = random.Random(1)
-    taste = [[chance.gauss(0, 1) for _ in range(2)] for _ in range(300)]
-    rated = [f"u{u}\tb{i}\t{3 + sum(a * b for a, b in zip(taste[u], taste[200 + i])):.2f}\n"
-             for u in range(200) for i in range(100) if chance.random() < 0.4]
+def test_a_complete_run_resumes_on_new_ratings_and_keeps_its_earlier_users(hemiola):
+    rng = random.Random(1)
+    factors = [[rng.gauss(0, 1) for _ in range(2)] for _ in range(300)]
+    rated = [f"u{u}\tb{i}\t{3 + sum(a * b for a, b in zip(factors[u], factors[200 + i])):.2f}\n"
+             for u in range(200) for i in range(100) if rng.random() < 0.4]
     half = len(rated) // 2
-    words = ["shop.tsv", "train.epochs=30"]
+    args = ["shop.tsv", "train.epochs=30"]
 
     def train(lines, *more):
         hemiola.write("shop.tsv", "".join(lines))
-        done = hemiola.run("train", *words, *more)
+        done = hemiola.run("train", *args, *more)
         assert done.returncode == 0, done.stderr
         return done.stdout
 
     train(rated[:half])
     assert "the run is complete" in train(rated[:half], "--resume")
-    first = hemiola.run("predict", "shop", "--user", "u3", "--item", "b7").stdout
+    first_prediction = hemiola.run("predict", "shop", "--user", "u3", "--item", "b7").stdout
     for nodes in ("1", "2"):
-        said = train(rated[half:] if nodes == "1" else rated[half:-50], "--resume",
-                     "--nodes", nodes)
-        assert ("; the run was complete, so its epochs begin again on these data\n" in said)
-        assert " users of the earlier model occur in no rating" in said
+        stdout = train(rated[half:] if nodes == "1" else rated[half:-50], "--resume",
+                       "--nodes", nodes)
+        assert ("; the run was complete, so its epochs begin again on these data\n" in stdout)
+        assert " users of the earlier model occur in no rating" in stdout
         assert len(hemiola.summary("runs/shop")["epochs"]) == 30
         assert rmse_of(hemiola.summary("runs/shop")) < 0.3
-        # Somebody who has rated nothing lately.
-        now = hemiola.run("predict", "shop", "--user", "u3", "--item", "b7").stdout
-        assert abs(float(now.split()[0]) - float(first.split()[0])) < 0.5
+        # User u3 has no ratings in the new data, but keeps about the same prediction.
+        prediction = hemiola.run("predict", "shop", "--user", "u3", "--item", "b7").stdout
+        assert abs(float(prediction.split()[0]) - float(first_prediction.split()[0])) < 0.5
 
 
 @pytest.mark.parametrize("model", ["ranking", "mf"])
-def test_what_a_user_took_before_the_resume_is_not_recommended_again(hemiola, model):
-    chance = random.Random(2)
+def test_items_that_a_user_rated_before_the_resume_are_not_recommended(hemiola, model):
+    rng = random.Random(2)
 
     def train(items, *more):
-        lines = [f"u{u}\tb{i}\t{chance.choice([4, 5])}\n" for u in range(60) for i in items
+        lines = [f"u{u}\tb{i}\t{rng.choice([4, 5])}\n" for u in range(60) for i in items
                  if (u + i) % 3 == 0]
         hemiola.write("shop.tsv", "".join(lines))
         done = hemiola.run("train", "shop.tsv", f"model.kind={model}", "train.epochs=3", *more)
@@ -263,7 +264,7 @@ LONG = ["--nodes", "3", "train.epochs=40", "data.examples=200000", "checkpoint.e
 
 
 def good_epoch(hemiola):
-    """Of the newest checkpoint that is whole; 0: there is none."""
+    """The epoch of the newest intact checkpoint, or 0 if there is none."""
     for path in reversed(checkpoints_of(hemiola, "runs/job")):
         try:
             manifest = (path / "manifest.json").read_text()
@@ -275,7 +276,7 @@ def good_epoch(hemiola):
 
 
 def kill_all(run):
-    """Whoever fails first must not be started again."""
+    """Kills the launcher and its children. All are frozen first, so that none is restarted."""
     processes = [run.pid, *children(run.pid)]
     for pid in processes:
         try:
@@ -295,65 +296,65 @@ def kill_all(run):
                                     ["sync.scheme=allreduce", "sync.strict=true"],
                                     ["sync.scheme=gossip"]],
                          ids=lambda s: s[0].removeprefix("sync.scheme="))
-def test_a_job_whose_every_process_is_killed_again_and_again_ends_as_if_nothing_had_been(
+def test_a_job_that_is_repeatedly_killed_and_resumed_matches_a_fault_free_run(
         hemiola, scheme):
-    words = [*LONG, *scheme]
-    hemiola.train(*words, "--out", "calm")
-    chance = random.Random(scheme[0])
+    args = [*LONG, *scheme]
+    hemiola.train(*args, "--out", "calm")
+    rng = random.Random(scheme[0])
     run = None
     try:
         for kills in range(5):
             done = good_epoch(hemiola)
             resume = ["--resume"] if done else []
-            run = hemiola.start("train", hemiola.job, *words, *resume)
+            run = hemiola.start("train", hemiola.job, *args, *resume)
             if kills == 4:
                 break
-            until = done + chance.randrange(5)
-            wait_until(lambda: until == done or hemiola.epochs_done() > until
+            target_epoch = done + rng.randrange(5)
+            wait_until(lambda: target_epoch == done or hemiola.epochs_done() > target_epoch
                        or run.poll() is not None, seconds=60)
-            time.sleep(chance.uniform(0, 0.3))  # scatters the kills; any moment must do
+            time.sleep(rng.uniform(0, 0.3))  # varies the timing; the job must survive any
             if run.poll() is not None and kills > 0:
                 break
             kill_all(run)
-        said = run.communicate(timeout=120)[1]
-        assert run.returncode == 0, said
+        stderr = run.communicate(timeout=120)[1]
+        assert run.returncode == 0, stderr
     finally:
         end(run)
-    then, calm = hemiola.summary(), hemiola.summary("calm")
-    assert [e["epoch"] for e in then["epochs"]] == list(range(1, 41))
-    assert then["samples"] == calm["samples"]
+    killed, fault_free = hemiola.summary(), hemiola.summary("calm")
+    assert [e["epoch"] for e in killed["epochs"]] == list(range(1, 41))
+    assert killed["samples"] == fault_free["samples"]
     if "sync.strict=true" in scheme:
         assert model_of(hemiola, "runs/job") == model_of(hemiola, "calm")
     else:
-        assert abs(rmse_of(then) - rmse_of(calm)) < 0.02 * rmse_of(calm)
+        assert abs(rmse_of(killed) - rmse_of(fault_free)) < 0.02 * rmse_of(fault_free)
 
 
 @pytest.mark.parametrize("scheme", [["async"], ["essp(2)"], ["async", "sync.placement=relocate"]],
                          ids=" ".join)
-def test_what_a_run_began_with_survives_a_failure_right_behind_the_start(hemiola, scheme):
+def test_restored_rows_survive_a_failure_right_after_resuming(hemiola, scheme):
     (hemiola.folder / "count.toml").touch()
-    words = ["count.toml", "--nodes=3", "data.kind=synthetic", "data.generator=numbers",
-             "data.examples=20000", "model.kind=count", "checkpoint.every=1 epoch",
-             "train.evaluate_every=0", "sync.scheme=" + scheme[0], *scheme[1:], *PACE]
-    done = hemiola.run("train", *words, "train.epochs=3")
+    args = ["count.toml", "--nodes=3", "data.kind=synthetic", "data.generator=numbers",
+            "data.examples=20000", "model.kind=count", "checkpoint.every=1 epoch",
+            "train.evaluate_every=0", "sync.scheme=" + scheme[0], *scheme[1:], *PACE]
+    done = hemiola.run("train", *args, "train.epochs=3")
     assert done.returncode == 0, done.stderr
     (hemiola.run_in("runs/count") / "metrics.jsonl").unlink()
-    run = hemiola.start("train", *words, "train.epochs=12", "--resume")
+    run = hemiola.start("train", *args, "train.epochs=12", "--resume")
     try:
         wait_until(lambda: hemiola.epochs_done("runs/count") >= 3)
         os.kill(nodes_of(run.pid)[2], signal.SIGKILL)
-        said = run.communicate(timeout=60)[1]
-        assert run.returncode == 0, said
+        stderr = run.communicate(timeout=60)[1]
+        assert run.returncode == 0, stderr
         summary = hemiola.summary("runs/count")
-        assert summary["final"]["metrics"]["missing"] == 0, said
-        assert summary["survived"]["nodes_lost"] == 1, said
-        assert summary["survived"]["rows_lost"] == 0, said
+        assert summary["final"]["metrics"]["missing"] == 0, stderr
+        assert summary["survived"]["nodes_lost"] == 1, stderr
+        assert summary["survived"]["rows_lost"] == 0, stderr
     finally:
         end(run)
 
 
 @pytest.mark.quick
-def test_inspect_says_what_is_there_and_which_file_is_bad(hemiola):
+def test_inspect_describes_a_run_and_names_its_damaged_files(hemiola):
     hemiola.train("--nodes", "2", "checkpoint.every=2 epochs")
     done = hemiola.run("inspect", "runs/job")
     assert done.returncode == 0, done.stderr
@@ -376,18 +377,19 @@ def test_inspect_says_what_is_there_and_which_file_is_bad(hemiola):
 
 @pytest.mark.quick
 def test_damaged_checkpoints_are_named_and_the_one_before_them_is_used(hemiola):
-    words = ["--nodes", "2", "sync.scheme=bsp", "sync.strict=true", "checkpoint.every=1 epoch",
-             "checkpoint.keep=4"]
-    hemiola.train(*words, "--out", "calm")
-    # A run for each: one that is due while the one before it is still being written is left out.
+    args = ["--nodes", "2", "sync.scheme=bsp", "sync.strict=true", "checkpoint.every=1 epoch",
+            "checkpoint.keep=4"]
+    hemiola.train(*args, "--out", "calm")
+    # Use one run per checkpoint, because a run skips a checkpoint that is due while the previous
+    # one is still being written.
     for epochs in range(1, 5):
-        hemiola.train(*words, f"train.epochs={epochs}", *(["--resume"] if epochs > 1 else []))
+        hemiola.train(*args, f"train.epochs={epochs}", *(["--resume"] if epochs > 1 else []))
     one, two, three, four = checkpoints_of(hemiola, "runs/job")
     damage_values(two / "factors.0.safetensors")
     shard = three / "factors.1.safetensors"
     shard.write_bytes(shard.read_bytes()[:-100])
     (four / "manifest.json").unlink()
-    done = hemiola.train(*words, "--resume")
+    done = hemiola.train(*args, "--resume")
     for part in ["a checkpoint is not used: runs/job/1/checkpoints/"
                  f"{two.name}/factors.0.safetensors is damaged: its checksum",
                  f"{three.name}/factors.1.safetensors is damaged: it has",
@@ -396,31 +398,31 @@ def test_damaged_checkpoints_are_named_and_the_one_before_them_is_used(hemiola):
     assert hemiola.summary()["resumed"] == {"checkpoint": f"runs/job/1/checkpoints/{one.name}",
                                             "epoch": 1}
     assert model_of(hemiola, "runs/job") == model_of(hemiola, "calm")
-    # Those that were passed over are gone, the one that served is not.
+    # The damaged checkpoints have been deleted, and the one that was used is kept.
     names = [p.name for p in checkpoints_of(hemiola, "runs/job")]
     assert names[0] == one.name and names[1] == "ckpt-000005" and len(names) <= 4
     for path in checkpoints_of(hemiola, "runs/job"):
         (path / "manifest.json").unlink()
     assert "no checkpoint is whole" in hemiola.run(
-        "train", hemiola.job, *words, "--resume").stderr
+        "train", hemiola.job, *args, "--resume").stderr
 
 
 def test_a_run_continues_with_fewer_nodes_and_then_with_more(hemiola):
     for scheme in [["sync.scheme=bsp", "sync.strict=true"], ["sync.scheme=allreduce"]]:
-        words = ["checkpoint.every=1 epoch", *scheme, "--out", scheme[0]]
-        hemiola.train("--nodes", "4", "train.epochs=3", *words)
-        hemiola.train("--nodes", "3", "train.epochs=6", *words, "--resume")
+        args = ["checkpoint.every=1 epoch", *scheme, "--out", scheme[0]]
+        hemiola.train("--nodes", "4", "train.epochs=3", *args)
+        hemiola.train("--nodes", "3", "train.epochs=6", *args, "--resume")
         fewer = hemiola.summary(scheme[0])
         assert (fewer["resumed"]["epoch"], len(fewer["epochs"]), fewer["nodes"]) == (3, 6, 3)
-        hemiola.train("--nodes", "6", "train.epochs=9", *words, "--resume")
+        hemiola.train("--nodes", "6", "train.epochs=9", *args, "--resume")
         losses = [e["loss"] for e in hemiola.summary(scheme[0])["epochs"]]
         assert len(losses) == 9 and losses == sorted(losses, reverse=True)
         hemiola.train("--nodes", "4", "train.epochs=9", *scheme)
-        there, calm = rmse_of(hemiola.summary(scheme[0])), rmse_of(hemiola.summary())
-        assert abs(there - calm) < 0.03 * calm
+        resized, fault_free = rmse_of(hemiola.summary(scheme[0])), rmse_of(hemiola.summary())
+        assert abs(resized - fault_free) < 0.03 * fault_free
 
 
-def test_another_job_is_refused_by_the_name_of_the_setting(hemiola):
+def test_resuming_is_refused_with_a_changed_model_setting_or_without_a_checkpoint(hemiola):
     hemiola.train()
     assert "model.dim = 4, but this job has 5" in hemiola.refused(
         "train", hemiola.job, "model.dim=5", "--resume")
@@ -428,26 +430,26 @@ def test_another_job_is_refused_by_the_name_of_the_setting(hemiola):
         "train", hemiola.job, "--resume", "--out", "runs/other")
 
 
-@pytest.mark.parametrize("victim, way", [(0, "static"), (1, "static"), (1, "rotate")])
-def test_with_one_copy_a_failed_nodes_rows_come_from_the_last_checkpoint(hemiola, victim, way):
+@pytest.mark.parametrize("victim, placement", [(0, "static"), (1, "static"), (1, "rotate")])
+def test_with_one_copy_lost_rows_are_restored_from_the_last_checkpoint(hemiola, victim, placement):
     run = hemiola.start("train", hemiola.job, *LONG, *PACE, "train.batch_size=1000",
-                        "sync.scheme=bsp", f"sync.placement={way}")
+                        "sync.scheme=bsp", f"sync.placement={placement}")
     try:
         wait_until(lambda: good_epoch(hemiola) >= 3, of=[run])
         os.kill(nodes_of(run.pid)[victim], signal.SIGKILL)
-        said = run.communicate(timeout=120)[1]
-        assert run.returncode == 0, said
+        stderr = run.communicate(timeout=120)[1]
+        assert run.returncode == 0, stderr
         survived = hemiola.summary()["survived"]
-        # 700 rows on three nodes, and each of the two that are left takes a part.
+        # The failed node owned its share of the 700 rows, which the two survivors take over.
         lost = survived["rows_from_checkpoint"]
-        assert lost in ((233, 234) if way == "static" else range(1, 700)), said
-        assert survived["rows_reset"] == 0, said
+        assert lost in ((233, 234) if placement == "static" else range(1, 700)), stderr
+        assert survived["rows_reset"] == 0, stderr
         # The warning tells the user how old these rows are.
-        ages = re.findall(r"restored from the checkpoint of epoch (\d+) ", said)
-        assert ages and set(map(int, ages)) < set(range(1, 40)), said
+        ages = re.findall(r"restored from the checkpoint of epoch (\d+) ", stderr)
+        assert ages and set(map(int, ages)) < set(range(1, 40)), stderr
         losses = [e["loss"] for e in hemiola.summary()["epochs"]]
         assert len(losses) == 40
-        # What was lost is a few epochs of a third of the rows.
+        # Only a few epochs of updates to a third of the rows were lost, so the loss barely rises.
         worst = max(after / before for before, after in zip(losses[2:], losses[3:]))
         assert worst < 1.05, losses
     finally:

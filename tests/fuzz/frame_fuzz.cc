@@ -17,7 +17,7 @@ using namespace hemiola::net;
 
 constexpr size_t kMaxFrame = 100'000;
 
-void shake(const uint8_t* data, size_t size) {
+void fuzz_handshake(const uint8_t* data, size_t size) {
   static const Identity identity{NodeId{1}, 3, "job", "secret"};
   for (const bool dialled : {false, true}) {
     auto handshake = dialled ? Handshake::dial(identity, NodeId{0}, false, Nonce{})
@@ -32,9 +32,9 @@ void shake(const uint8_t* data, size_t size) {
   }
 }
 
-// The first byte says how the stream is cut. If its lowest bit is set, the rest is put into a valid
-// frame, so that the fuzzer gets past the checksums.
-void parse(const uint8_t* data, size_t size) {
+// The first byte determines the size of the chunks in which the stream arrives. If its lowest bit
+// is set, the rest is put into a valid frame, so that the fuzzer gets past the checksums.
+void fuzz_frame_parser(const uint8_t* data, size_t size) {
   if (size < 1) return;
   const size_t step = 1 + size_t{data[0]} * data[0];
   std::vector<std::byte> stream;
@@ -60,7 +60,7 @@ void parse(const uint8_t* data, size_t size) {
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
-  shake(data, size);
-  parse(data, size);
+  fuzz_handshake(data, size);
+  fuzz_frame_parser(data, size);
   return 0;
 }

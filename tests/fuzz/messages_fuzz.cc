@@ -33,7 +33,7 @@ void round_trip_with_id(const Bytes& body) {
   if (message) HEMIOLA_CHECK(std::ranges::equal(message->encode(id).span(), body.span()));
 }
 
-// Of a join from another version only a part is read.
+// A Join with another wire version is only partly decoded, so it cannot be encoded again.
 void join(const Bytes& body) {
   const auto message = Join::decode(body);
   if (message && message->version == kWireVersion) round_trip<Join>(body);
@@ -58,15 +58,15 @@ constexpr TableKind kTableKinds[] = {
     {"static", "bsp", true, true}, {"rotate", "async", false, true}};
 
 // Node 0 of three. Unless it recovers, it has one operation of each kind in progress.
-class NodeUnderFire {
+class FuzzedNode {
  public:
-  explicit NodeUnderFire(const TableKind& kind) : tables_(setup(kind), place(0)) {
-    machine_.emplace(tables_);
+  explicit FuzzedNode(const TableKind& kind) : tables_(setup(kind), place(0)) {
+    state_machine_.emplace(tables_);
     if (kind.recovers) {
-      machine_->end_generation();
-      machine_.reset();
+      state_machine_->end_generation();
+      state_machine_.reset();
       tables_.begin_generation(place(0), {.generation = 2});
-      machine_.emplace(tables_);
+      state_machine_.emplace(tables_);
     }
     on(Notice{Connected{}});
     if (kind.recovers) return;
@@ -86,7 +86,7 @@ class NodeUnderFire {
       on(MessageArrived{{from, NodeId{0}, Generation{1}, send.kind, send.body, send.stream}});
     }
   }
-  // Delivers the first frame of node 1, which is arbitrary.
+  // Delivers arbitrary bytes as the first frame from node 1.
   void receive_frame(const Bytes& frame) {
     on(MessageArrived{{NodeId{1}, NodeId{0}, Generation{1}, Kind::table_frame, frame, {1, 0}}});
   }
@@ -122,7 +122,7 @@ class NodeUnderFire {
   void on(Event event) {
     out_.clear();
     try {
-      if (!diverged_) machine_->on(event, Instant{}, out_);
+      if (!diverged_) state_machine_->on(event, Instant{}, out_);
     } catch (const NonFiniteValue&) {
       diverged_ = true;  // NodeCore then gives the state machine no more events either
     }
@@ -133,18 +133,18 @@ class NodeUnderFire {
   table::PushCall push_;
   table::FetchCall fetch_;
   table::FlushCall tick_;
-  std::optional<TableStateMachine> machine_;
+  std::optional<TableStateMachine> state_machine_;
   table::Frames peers_[2] = {table::Frames(place(1)), table::Frames(place(2))};
   Outbox out_;
   bool diverged_ = false;
 };
 
-// The first byte chooses the kind of table. Then come sections, each after two bytes: its sender
-// and kind, and its length in words of four bytes.
+// The first byte chooses the kind of table. Each section that follows has a header of two bytes:
+// one for its sender and kind, and one for its length in words of four bytes.
 void table_sections(const Bytes& body) {
   constexpr int kSections = static_cast<int>(table::Section::replicated) + 1;
   Reader reader(body);
-  NodeUnderFire node(kTableKinds[reader.get<uint8_t>() % std::size(kTableKinds)]);
+  FuzzedNode node(kTableKinds[reader.get<uint8_t>() % std::size(kTableKinds)]);
   while (reader.left() > 1) {
     const auto head = reader.get<uint8_t>();
     const size_t words = reader.get<uint8_t>() % 64;
@@ -166,7 +166,7 @@ void run_record(const Bytes& body) {
   }
 }
 
-void table_frame(const Bytes& body) { NodeUnderFire(kTableKinds[0]).receive_frame(body); }
+void table_frame(const Bytes& body) { FuzzedNode(kTableKinds[0]).receive_frame(body); }
 
 }  // namespace
 

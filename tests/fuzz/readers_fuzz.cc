@@ -43,15 +43,15 @@ class File {
   int fd_;
 };
 
-void same_length(const Ratings& r) {
+void check_consistent(const Ratings& r) {
   HEMIOLA_CHECK(r.user.size() == r.size() && r.item.size() == r.size());
   for (size_t i = 0; i < r.size(); ++i) HEMIOLA_CHECK(r.user[i] < r.users && r.item[i] < r.items);
 }
 
 void ratings(std::string_view text, const RatingsOptions& options) {
   const RatingsSplit read = read_ratings(File(text).path(), options);
-  same_length(read.train);
-  same_length(read.test);
+  check_consistent(read.train);
+  check_consistent(read.test);
   for (const Dictionary* names : {&read.user_names, &read.item_names}) {
     const uint32_t rows = names == &read.user_names ? read.train.users : read.train.items;
     HEMIOLA_CHECK(names->size() == 0 || names->size() == rows);
@@ -63,8 +63,8 @@ void triples(std::string_view text, bool skip_bad) {
   for (const uint32_t e : read.train.tail) HEMIOLA_CHECK(e < read.entities.size());
 }
 
-// A file that is cut behind whole records has the same ones. The first bytes say where, and the
-// form.
+// Splitting a text at the boundary that whole_records() finds must not change its records. The
+// first byte chooses the RecordForm, and the second where the text is cut off.
 void records(std::string_view text) {
   if (text.size() < 2) return;
   const RecordForm form{"\t,;| :"[static_cast<uint8_t>(text[0]) % 6], (text[0] & 0x80) != 0};
@@ -76,10 +76,10 @@ void records(std::string_view text) {
   while (before.next()) {
     HEMIOLA_CHECK(whole.next() && std::ranges::equal(whole.columns(), before.columns()));
   }
-  RecordReader behind(text.substr(cut), form, before.lines());
-  while (behind.next()) {
-    HEMIOLA_CHECK(whole.next() && std::ranges::equal(whole.columns(), behind.columns()) &&
-                  whole.line() == behind.line());
+  RecordReader after(text.substr(cut), form, before.lines());
+  while (after.next()) {
+    HEMIOLA_CHECK(whole.next() && std::ranges::equal(whole.columns(), after.columns()) &&
+                  whole.line() == after.line());
   }
   HEMIOLA_CHECK(!whole.next());
 }
@@ -133,7 +133,7 @@ void json(std::string_view text) {
   HEMIOLA_CHECK(parse_json(to_text(read), "again") == read);
 }
 
-// As written by the program, or nothing inside would be looked at.
+// Appends a valid checksum, without which the parser would reject the manifest unread.
 std::string with_checksum(std::string_view text) {
   const uint32_t sum = crc32(std::as_bytes(std::span(text)));
   return std::string(text) + ",\n  \"checksum\": " + std::to_string(sum) + "\n}\n";

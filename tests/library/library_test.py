@@ -1,5 +1,5 @@
-"""The installed package: the examples, the tutorial and two built-in models are compiled against it
-alone, and run as real processes."""
+"""Tests the installed package. The examples, the tutorial and two built-in models are compiled
+against nothing but the package, and run as real processes."""
 
 import json
 import os
@@ -51,7 +51,8 @@ int main(int argc, char** argv) {{
 }}"""
 
 # probe WHAT NODE [SETTING...] counts to 1000 in an exact table. In the middle of its second block,
-# the first process of NODE does WHAT. The others do not end a block before that, unless NODE is -1.
+# the first process of NODE does WHAT. The other nodes pause after about 200 pushes until that has
+# happened, so that they cannot finish the job first. If NODE is -1, no node pauses.
 PROBE = """#include <hemiola/hemiola.h>
 #include <unistd.h>
 #include <csignal>
@@ -112,8 +113,8 @@ exec sh -c "$*"
 """
 
 
-def call(*words, **more):
-    done = subprocess.run(list(map(str, words)), text=True, capture_output=True, timeout=1200,
+def call(*args, **more):
+    done = subprocess.run(list(map(str, args)), text=True, capture_output=True, timeout=1200,
                           **more)
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
@@ -147,11 +148,11 @@ def built(prefix, tmp_path_factory):
         project.write(SHARED_HEADER)
     folder = build_project(source, prefix, "-O1 -ftree-vectorize")
     # Users like the items of their own genre, and mostly rate those.
-    draw = random.Random(1)
+    rng = random.Random(1)
     with open(folder / "ratings.tsv", "w") as ratings:
         for user in range(1000):
             for _ in range(100):
-                item = draw.randrange(100) * 4 + (user + (draw.random() < 0.3)) % 4
+                item = rng.randrange(100) * 4 + (user + (rng.random() < 0.3)) % 4
                 print(user, item, 5 if item % 4 == user % 4 else 2, sep="\t", file=ratings)
     (folder / "movies").write_text("".join(f"{i}::Film::g{i % 4}|all\n" for i in range(400)))
     return folder
@@ -170,8 +171,8 @@ def start(here):
     """Starts `hemiola run` in the background, with events and the run folder `out`."""
     started = []
 
-    def start_job(*words):
-        started.append(here.start("run", EVENTS, "--out=out", *words, stdout=subprocess.DEVNULL))
+    def start_job(*args):
+        started.append(here.start("run", EVENTS, "--out=out", *args, stdout=subprocess.DEVNULL))
         wait_until(lambda: here.events("epoch_finished"), of=started[-1:])
         return started[-1]
 
@@ -181,7 +182,7 @@ def start(here):
 
 
 def run(here, command):
-    """Runs a line of the shell that must succeed, and returns its output."""
+    """Runs a command line that must succeed, and returns its output."""
     path = f"{pathlib.Path(here.program).parent}:{os.environ['PATH']}"
     return call(*shlex.split(command), cwd=here.folder, env=here.environment({"PATH": path}))
 
@@ -214,7 +215,7 @@ def test_the_package_has_the_program_the_public_headers_and_the_engine(prefix):
     assert "0.2." in call(prefix / "bin/hemiola", "--version")
 
 
-def test_the_installed_headers_need_no_others(prefix):
+def test_the_installed_headers_are_self_contained(prefix):
     include = prefix / "include"
     unit = "".join(f"#include <{path.relative_to(include)}>\n"
                    for path in sorted(include.rglob("*.h")))
@@ -272,8 +273,8 @@ def test_mf_and_kge_build_against_the_package_alone(prefix, tmp_path):
     f"add_subdirectory({ROOT} hemiola)",
     f"include(FetchContent)\nFetchContent_Declare(hemiola SOURCE_DIR {ROOT})\n"
     "FetchContent_MakeAvailable(hemiola)"], ids=["subdirectory", "fetched"])
-def test_it_is_part_of_another_project(tmp_path, way):
-    """Compiles the program and one folder of ours; all of them would take minutes."""
+def test_hemiola_can_be_built_as_part_of_another_cmake_project(tmp_path, way):
+    """Compiles only the program and one of Hemiola's targets; a full build would take minutes."""
     shutil.copy(EXAMPLES / "count.cc", tmp_path / "mine.cc")
     (tmp_path / "CMakeLists.txt").write_text(re.sub(r"find_package.*", way, PROJECT))
     call("cmake", "-GNinja", "-B", "build", cwd=tmp_path)
@@ -424,7 +425,7 @@ def test_a_count_is_exact_when_a_node_fails_in_a_block(here, what, node):
     ("error", 1, 1, "diverged"), ("join_exception", 1, 1, "job_failed"),
     ("join_without_finish", -1, 1, "invalid_input"), ("exit", 1, 7, "job_failed"),
     ("fail_later", -1, 9, "job_failed")])
-def test_a_failure_of_the_program_ends_the_job(here, what, node, status, code):
+def test_a_failure_of_the_user_program_ends_the_job(here, what, node, status, code):
     done = here.run("run", "-n", "3", EVENTS, "./probe", what, str(node))
     assert (done.returncode, here.failure_codes()) == (status, {code}), done.stderr
 
@@ -454,7 +455,7 @@ def test_hosts_are_reached_over_ssh_and_a_killed_node_is_replaced(here):
 @pytest.mark.parametrize("rank, size", [
     ("RANK", "WORLD_SIZE"), ("SLURM_PROCID", "SLURM_NTASKS"), ("JOB_COMPLETION_INDEX", "UNUSED"),
     ("OMPI_COMM_WORLD_RANK", "OMPI_COMM_WORLD_SIZE")])
-def test_it_takes_its_place_under_other_launchers(here, rank, size):
+def test_a_program_takes_its_rank_from_the_variables_of_other_launchers(here, rank, size):
     at = f"cluster.rendezvous=tcp:127.0.0.1:{free_port()}"
     nodes = [subprocess.Popen(["./probe", "join", "-1", at, "cluster.nodes=3"], cwd=here.folder,
                               env={rank: str(n), size: "3"}, text=True, stdout=subprocess.PIPE)
@@ -481,7 +482,7 @@ def test_a_node_of_another_job_is_refused_and_does_no_harm(here):
         end(first)
 
 
-def test_our_launcher_starts_any_command_line(hemiola):
+def test_hemiola_run_starts_any_command_line(hemiola):
     done = hemiola.run("run", "-n", "2", "sh", "-c", "echo $RANK/$WORLD_SIZE $0 $1", "-n", "train")
     assert sorted(done.stdout.splitlines()) == ["0/2 -n train", "1/2 -n train"]
     done = hemiola.run("run", "-n", "3", "sh", "-c", "[ $RANK = 1 ] && exit 7; sleep 1000")

@@ -1,6 +1,6 @@
 """Runs the README's commands and its C++ program, as written, against the installed package.
 
-python/tests/pages_test.py runs its Python example, and tests/fresh_clone.sh its two scripts.
+python/tests/pages_test.py runs its Python example, and tests/fresh_clone.sh runs its two scripts.
 """
 
 import json
@@ -15,7 +15,7 @@ from conftest import ROOT
 README = (ROOT / "README.md").read_text()
 
 
-def blocks(language):
+def code_blocks(language):
     return re.findall(rf"(?s)```{language}\n(.*?)```", README)
 
 
@@ -36,19 +36,19 @@ def shell(hemiola):
 
 
 def test_every_block_of_commands_has_a_test_here():
-    assert len(blocks("bash")) == 2
+    assert len(code_blocks("bash")) == 2
 
 
 def test_a_built_in_model_is_trained_and_simulated(hemiola, shell):
-    shell(blocks("bash")[0])
+    shell(code_blocks("bash")[0])
     assert hemiola.summary("runs/shop")["nodes"] == 4
     assert hemiola.summary("runs/train/sim")["nodes"] == 16
 
 
-def test_the_own_training_loop_learns_alone_and_on_four_nodes(hemiola, shell):
-    hemiola.write("fit.cc", blocks("cpp")[0])
-    hemiola.write("CMakeLists.txt", blocks("cmake")[0])
-    shell(blocks("bash")[1])
+def test_the_custom_training_loop_learns_on_one_node_and_on_four(hemiola, shell):
+    hemiola.write("fit.cc", code_blocks("cpp")[0])
+    hemiola.write("CMakeLists.txt", code_blocks("cmake")[0])
+    shell(code_blocks("bash")[1])
     for run, nodes in [("runs/fit/1", 1), ("runs/fit/2", 4)]:
         assert hemiola.summary(run)["nodes"] == nodes
         last_epoch = (hemiola.folder / run / "metrics.jsonl").read_text().splitlines()[-1]

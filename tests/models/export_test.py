@@ -18,7 +18,7 @@ from model_files import (ITEMS, USERS, COLUMNS, damage_values, export, largest_s
 
 @pytest.fixture(scope="module")
 def trained(request, tmp_path_factory):
-    """A run on three nodes; tests copy it where they change it."""
+    """A run on three nodes. Tests that change its model work on a copy."""
     return train_small(request, tmp_path_factory.mktemp("trained"))
 
 
@@ -28,8 +28,8 @@ def trained(request, tmp_path_factory):
 @pytest.mark.parametrize("verb", ["train", "sim"])
 @pytest.mark.parametrize("nodes", [1, 3])
 def test_every_node_saves_the_rows_that_it_owns(hemiola, verb, nodes):
-    words = ["--cost-per-example", "100ns"] if verb == "sim" else []
-    done = hemiola.run(verb, hemiola.job, "--nodes", str(nodes), *words)
+    args = ["--cost-per-example", "100ns"] if verb == "sim" else []
+    done = hemiola.run(verb, hemiola.job, "--nodes", str(nodes), *args)
     assert done.returncode == 0, done.stderr
     run = "runs/job/sim/1" if verb == "sim" else "runs/job/1"
     assert f"\nmodel:   {run}/model  " in done.stdout
@@ -44,14 +44,14 @@ def test_every_node_saves_the_rows_that_it_owns(hemiola, verb, nodes):
     assert not any(key.startswith("cluster.") for key in manifest["settings"])
 
 
-def test_the_same_model_is_saved_by_one_node_and_by_three(hemiola):
-    """Strict runs are equal bit by bit for one number of nodes; twice the same, then."""
+def test_two_strict_runs_on_two_nodes_save_the_same_model(hemiola):
+    """Strict runs are bitwise reproducible for a fixed number of nodes."""
     for out in ["a", "b"]:
         hemiola.train("sync.scheme=bsp", "sync.strict=true", "--nodes", "2", "--out", out)
     assert model_rows(hemiola.folder / "a/model") == model_rows(hemiola.folder / "b/model")
 
 
-def test_what_is_not_to_be_saved_is_not(hemiola):
+def test_no_model_is_saved_if_saving_is_switched_off(hemiola):
     hemiola.train("train.save=false", EVENTS)
     assert not hemiola.events("model_saved")
     assert not (hemiola.run_in() / "model").exists()
@@ -59,7 +59,7 @@ def test_what_is_not_to_be_saved_is_not(hemiola):
         "there is no saved model in runs/job/1: ")
 
 
-def test_a_run_that_continues_with_fewer_nodes_leaves_no_shards_of_before(hemiola):
+def test_a_run_that_resumes_with_fewer_nodes_removes_the_old_shards(hemiola):
     hemiola.train("--nodes", "3")
     (hemiola.run_in() / "model/mine.txt").write_text("kept")
     hemiola.train("--nodes", "2", "train.epochs=5", "--resume")
@@ -78,7 +78,7 @@ def test_a_model_that_cannot_be_saved_is_reported_and_the_result_is_kept(hemiola
 
 
 def small_disk():
-    """Files cannot grow beyond 12 kB: room for a summary, not for the model."""
+    """Limits files to 12 kB, which is enough for the summary but not for the model."""
     signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
     resource.setrlimit(resource.RLIMIT_FSIZE, (12_000, 12_000))
 
@@ -91,10 +91,10 @@ def test_a_full_disk_leaves_the_earlier_model_and_no_partial_files(hemiola, node
     process = hemiola.start("train", hemiola.job, "--nodes", nodes, "model.dim=16",
                             "train.epochs=5", "--resume", preexec_fn=small_disk,
                             restore_signals=False)
-    said, wrong = process.communicate(timeout=60)
+    output, errors = process.communicate(timeout=60)
     assert process.returncode == 1
-    assert "the model was not saved: cannot write runs/job/1/model/factors." in wrong
-    assert wrong.count("the model was not saved") == 1 and "model:" not in said
+    assert "the model was not saved: cannot write runs/job/1/model/factors." in errors
+    assert errors.count("the model was not saved") == 1 and "model:" not in output
     assert sorted(p.name for p in model.iterdir()) == [
         "factors.0.safetensors", "known.txt", "manifest.json"]
     assert model_rows(model) == before
@@ -105,8 +105,8 @@ def test_a_full_disk_leaves_the_earlier_model_and_no_partial_files(hemiola, node
 
 
 def test_npy_is_read_back(trained):
-    said = export(trained, "--to", "npy", "--out", "npy/factors.npy")
-    assert said == ["npy/factors.npy: 700 x 5 floats, 14.1 kB"]
+    output = export(trained, "--to", "npy", "--out", "npy/factors.npy")
+    assert output == ["npy/factors.npy: 700 x 5 floats, 14.1 kB"]
     path = trained.folder / "npy/factors.npy"
     blob = path.read_bytes()
     assert blob[:8] == b"\x93NUMPY\x01\x00"
@@ -131,13 +131,13 @@ def test_csv_is_read_back_to_the_last_bit(trained):
     assert rows == model_rows(trained.folder / "runs/job/1/model")
 
 
-def test_weights_are_called_as_the_features_of_the_file(hemiola):
-    """Feature 3 alone tells the class."""
-    chance = random.Random(1)
+def test_exported_weights_are_named_after_the_features_of_the_data_file(hemiola):
+    """Feature 3 alone determines the class."""
+    rng = random.Random(1)
     lines = []
     for _ in range(2000):
-        label = chance.choice([-1, 1])
-        others = " ".join(f"{i}:1" for i in (1, 2, 4, 5) if chance.random() < 0.5)
+        label = rng.choice([-1, 1])
+        others = " ".join(f"{i}:1" for i in (1, 2, 4, 5) if rng.random() < 0.5)
         lines.append(f"{label} " + " ".join(sorted(others.split() + ["3:1"] * (label > 0))))
     hemiola.write("train.libsvm", "\n".join(lines) + "\n")
     hemiola.write("job.toml", '[data]\nkind = "libsvm"\ntrain = "train.libsvm"\n'
@@ -173,7 +173,7 @@ def test_the_formats_of_word2vec_are_read_back(trained):
             for line in lines] == rows
 
 
-def test_safetensors_is_one_file_in_order_of_the_rows(trained):
+def test_safetensors_is_exported_as_one_file_in_row_order(trained):
     assert export(trained, "--to", "safetensors") == [
         "runs/job/1/export/factors.safetensors: factors 700 x 5, 14.2 kB"]
     path = trained.folder / "runs/job/1/export/factors.safetensors"
@@ -182,7 +182,7 @@ def test_safetensors_is_one_file_in_order_of_the_rows(trained):
     assert rows_of(values, 5) == model_rows(trained.folder / "runs/job/1/model")
 
 
-def test_the_packages_of_others_read_what_is_written(trained):
+def test_the_safetensors_and_gensim_packages_can_read_the_exports(trained):
     numpy = pytest.importorskip("numpy")
     safetensors = pytest.importorskip("safetensors.numpy")
     rows = model_rows(trained.folder / "runs/job/1/model")
@@ -199,7 +199,7 @@ def test_the_packages_of_others_read_what_is_written(trained):
         assert vectors.vectors.tolist() == rows and vectors.index_to_key[0] == "user_0"
 
 
-def test_export_refuses_what_makes_no_sense(trained):
+def test_export_rejects_invalid_arguments(trained):
     refused = trained.refused
     assert refused("export", "runs/none", "--to", "npy") == "there is no folder runs/none"
     assert refused("export", "runs/job", "--to", "xml").startswith("--to knows npy, csv, ")
@@ -214,8 +214,8 @@ def test_export_refuses_what_makes_no_sense(trained):
 # ---- damaged models -------------------------------------------------------------------------
 
 
-def damaged(trained, name, change):
-    """What is said of a model in which one file was changed."""
+def error_after_damage(trained, name, change):
+    """Applies `change` to one file in a copy of the model, and returns the error of its export."""
     shutil.rmtree(trained.folder / "damaged", ignore_errors=True)
     shutil.copytree(trained.folder / "runs/job/1/model", trained.folder / "damaged/model")
     change(trained.folder / "damaged/model" / name)
@@ -224,11 +224,13 @@ def damaged(trained, name, change):
 
 def test_a_damaged_model_is_refused_in_one_sentence(trained):
     shard = largest_shard(trained.folder / "runs/job/1/model").name
-    assert damaged(trained, shard, os.remove) == (
+    assert error_after_damage(trained, shard, os.remove) == (
         f"damaged/model/{shard} is missing; if another machine wrote it, copy it here")
-    assert "its checksum differs from the manifest" in damaged(trained, shard, damage_values)
-    assert "is damaged: it has 100 bytes, but the manifest says" in damaged(
+    assert "its checksum differs from the manifest" in error_after_damage(
+        trained, shard, damage_values)
+    assert "is damaged: it has 100 bytes, but the manifest says" in error_after_damage(
         trained, shard, lambda p: p.write_bytes(b"\xff" * 100))
-    assert damaged(trained, "manifest.json", lambda p: p.write_text("{")) == (
+    assert error_after_damage(trained, "manifest.json", lambda p: p.write_text("{")) == (
         "damaged/model/manifest.json is no manifest: expected a key in quotes, at byte 1")
-    assert "there is no saved model in damaged" in damaged(trained, "manifest.json", os.remove)
+    assert "there is no saved model in damaged" in error_after_damage(
+        trained, "manifest.json", os.remove)

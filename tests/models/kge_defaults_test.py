@@ -4,7 +4,8 @@ import json
 
 import pytest
 
-CHOSEN = ("model.dim", "model.negatives", "model.n3", "model.dropout", "train.learning_rate")
+AUTOMATIC_SETTINGS = ("model.dim", "model.negatives", "model.n3", "model.dropout",
+                      "train.learning_rate")
 QUICK = ("train.epochs=1", "--workers", "1")
 
 
@@ -17,14 +18,14 @@ def write_graph(hemiola, entities, density):
 
 def saved_settings(hemiola, out="runs/job"):
     settings = json.loads((hemiola.run_in(out) / "model/manifest.json").read_text())["settings"]
-    return {key: float(settings[key]) for key in CHOSEN}
+    return {key: float(settings[key]) for key in AUTOMATIC_SETTINGS}
 
 
 def test_a_sparse_graph_gets_more_regularisation_and_a_dense_one_more_negatives(hemiola):
     write_graph(hemiola, 100, 2)
-    said = hemiola.train(*QUICK).stdout
+    stdout = hemiola.train(*QUICK).stdout
     sparse = saved_settings(hemiola)
-    assert all(f"{key}={value:g}" in said for key, value in sparse.items())
+    assert all(f"{key}={value:g}" in stdout for key, value in sparse.items())
     write_graph(hemiola, 100, 30)
     hemiola.train(*QUICK)
     dense = saved_settings(hemiola)
@@ -40,7 +41,7 @@ def test_many_entities_get_longer_vectors_which_predict_can_read(hemiola):
     assert hemiola.run("predict", "runs/job", "--head", "e1", "--relation", "r0").returncode == 0
 
 
-def test_a_job_file_a_data_file_and_a_fit_on_all_data_choose_the_same(hemiola):
+def test_a_job_file_a_data_file_and_a_fit_on_all_data_get_the_same_defaults(hemiola):
     write_graph(hemiola, 100, 4)
     hemiola.train(*QUICK)
     for out, more in (("file", []), ("whole", ["data.hold_out=0"])):
@@ -50,7 +51,7 @@ def test_a_job_file_a_data_file_and_a_fit_on_all_data_choose_the_same(hemiola):
 
 def test_explicit_settings_win_even_if_they_are_zero(hemiola):
     write_graph(hemiola, 100, 2)
-    given = dict(zip(CHOSEN, (8, 0, 0, 0, 0.05)))
+    given = dict(zip(AUTOMATIC_SETTINGS, (8, 0, 0, 0, 0.05)))
     hemiola.train(*QUICK, *(f"{key}={value}" for key, value in given.items()))
     assert saved_settings(hemiola) == given
 
@@ -75,8 +76,8 @@ def test_a_resumed_run_keeps_its_values_when_the_graph_has_grown(hemiola, first)
     assert "model.n3" in hemiola.refused("train", hemiola.job, "model.n3=0.7", "--resume")
 
 
-def test_ranks_leave_out_further_facts_and_those_that_training_held_out(hemiola):
-    # All tails of the hub are true, so its test triple has rank 1 only if all of them are left out.
+def test_ranking_filters_out_held_out_triples_and_those_of_the_facts_option(hemiola):
+    # All tails of the hub are true, so its test triple has rank 1 only if all are filtered out.
     facts = [f"hub\thas\te{i}\n" for i in range(100)]
     ring = [f"e{i}\tnext\te{(i + 1) % 100}\n" for i in range(100)] + ["hub\thas\thub\n"]
     hemiola.write("train.txt", "".join(ring + facts[:60]))

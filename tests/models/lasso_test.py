@@ -15,16 +15,17 @@ SIM = ["--workers=1", "--cost-per-example=100us", "train.save=false"]
 
 
 def write_job(hemiola, common=0.0):
-    """Of 120 features 6 count, and 3 of these have a twin. `common`: a part that all have."""
-    chance = random.Random(1)
+    """The label depends on 6 of 120 features, 3 of which are strongly correlated with another one.
+    `common` is the standard deviation of a component that all features share."""
+    rng = random.Random(1)
     rows = []
     for _ in range(300):
-        shared = common * chance.gauss(0, 1)
-        x = [chance.gauss(0, 1) for _ in range(120)]
+        shared = common * rng.gauss(0, 1)
+        x = [rng.gauss(0, 1) for _ in range(120)]
         for j in (0, 20, 40):
             x[119 - j] = 0.9 * x[j] + 0.436 * x[119 - j]
         x = [round(v + shared + 2, 3) for v in x]
-        rows.append((sum(x[::20]) + chance.gauss(0, 0.1), x))
+        rows.append((sum(x[::20]) + rng.gauss(0, 0.1), x))
     hemiola.write("data.libsvm", "".join(
         f"{y} " + " ".join(f"{j + 1}:{v}" for j, v in enumerate(x)) + "\n" for y, x in rows))
     hemiola.write("job.toml", '[data]\ntrain = "data.libsvm"\nhold_out = 0\n'
@@ -48,7 +49,7 @@ def simulate(hemiola, *words):
 
 @pytest.mark.parametrize("place", ["--workers=1", "--workers=3", "--nodes=4"])
 @pytest.mark.quick
-def test_the_saved_model_meets_the_conditions_of_the_optimum(hemiola, place):
+def test_the_saved_model_meets_the_optimality_conditions(hemiola, place):
     rows = write_job(hemiola)
     if place.startswith("--nodes"):  # simulated, because timing decides where real nodes stop
         done = hemiola.run("sim", hemiola.job, place, "--out", "runs/job")
@@ -56,17 +57,17 @@ def test_the_saved_model_meets_the_conditions_of_the_optimum(hemiola, place):
     else:
         hemiola.train(place)
     scores = hemiola.run("predict", "job", "--input", "data.libsvm").stdout.split()
-    rests = [y - float(score) for (y, _), score in zip(rows, scores, strict=True)]
-    assert abs(sum(rests)) / len(rows) < 1e-4
+    residuals = [y - float(score) for (y, _), score in zip(rows, scores, strict=True)]
+    assert abs(sum(residuals)) / len(rows) < 1e-4
     *weights, bias = weights_of(hemiola).values()
     by_hand = bias + sum(w * v for w, v in zip(weights, rows[0][1]))
     assert by_hand == pytest.approx(float(scores[0]), abs=1e-4)
     for j, weight in enumerate(weights):
-        pull = sum(rest * x[j] for rest, (_, x) in zip(rests, rows)) / len(rows)
+        correlation = sum(residual * x[j] for residual, (_, x) in zip(residuals, rows)) / len(rows)
         if weight == 0:
-            assert abs(pull) <= L1 + 1e-4
+            assert abs(correlation) <= L1 + 1e-4
         else:
-            assert pull == pytest.approx(L1 if weight > 0 else -L1, abs=1e-4)
+            assert correlation == pytest.approx(L1 if weight > 0 else -L1, abs=1e-4)
 
 
 @pytest.mark.parametrize("words", [
@@ -74,41 +75,41 @@ def test_the_saved_model_meets_the_conditions_of_the_optimum(hemiola, place):
     *([f"sync.placement={way}"] for way in ("relocate", "replicate", "nups", "intent")),
     ["--kill=0:15ms"], ["--kill=2:15ms", "sync.copies=1", "cluster.allow_row_reset=true"]],
     ids=" ".join)
-def test_four_nodes_find_the_solution_of_one(hemiola, words):
+def test_four_nodes_find_the_same_solution_as_one_node(hemiola, words):
     write_job(hemiola)
     one, four = simulate(hemiola, "--nodes=1"), simulate(hemiola, "--nodes=4", *words)
     assert four["nonzeros"] == one["nonzeros"] < 20
     assert four["objective"] == pytest.approx(one["objective"], rel=1e-8)
 
 
-def test_workers_become_cautious_where_whole_moves_would_diverge(hemiola):
+def test_the_automatic_learning_rate_converges_where_a_rate_of_1_diverges(hemiola):
     write_job(hemiola, common=0.7)
-    at_once = ["--nodes=12", "sync.scheme=bsp strict"]
-    one, many = simulate(hemiola, "--nodes=1"), simulate(hemiola, *at_once)
+    synchronous = ["--nodes=12", "sync.scheme=bsp strict"]
+    one, many = simulate(hemiola, "--nodes=1"), simulate(hemiola, *synchronous)
     assert many["objective"] == pytest.approx(one["objective"], rel=1e-8)
-    hemiola.run_with_events("sim", hemiola.job, *SIM, *at_once, "train.learning_rate=1")
+    hemiola.run_with_events("sim", hemiola.job, *SIM, *synchronous, "train.learning_rate=1")
     assert hemiola.failure_codes() == {"diverged"}
 
 
-def test_a_run_says_when_it_ends_before_the_solution(hemiola):
+def test_a_run_warns_when_it_ends_before_convergence(hemiola):
     write_job(hemiola)
     for workers in (1, 2):
-        said = hemiola.train("train.learning_rate=0.001", "train.save=false",
+        stderr = hemiola.train("train.learning_rate=0.001", "train.save=false",
                              f"--workers={workers}").stderr
-        assert "not the exact solution" in said
-        assert ("fewer workers" in said) == (workers > 1)
+        assert "not the exact solution" in stderr
+        assert ("fewer workers" in stderr) == (workers > 1)
     assert "not the exact solution" not in hemiola.train().stderr
 
 
-def test_the_example_keeps_as_many_weights_as_are_real(hemiola):
+def test_the_example_finds_the_true_number_of_nonzero_weights(hemiola):
     assert hemiola.run("train", str(ROOT / "examples/lasso.toml")).returncode == 0
     assert hemiola.summary("runs/lasso")["final"]["metrics"]["nonzeros"] == 200
 
 
 @pytest.mark.quick
 def test_the_columns_of_a_table_are_selected_by_name(hemiola):
-    chance = random.Random(1)
-    pairs = [(chance.random(), chance.random()) for _ in range(500)]
+    rng = random.Random(1)
+    pairs = [(rng.random(), rng.random()) for _ in range(500)]
     hemiola.write("flats.csv", "size,luck,label\n" + "".join(
         f"{size},{luck},{100 + 50 * size}\n" for size, luck in pairs))
     done = hemiola.run("train", "flats.csv", "model.kind=lasso")
@@ -122,7 +123,7 @@ def train_file(hemiola, *words):
     assert done.returncode == 0 and "still move" not in done.stderr, done.stderr
 
 
-def test_a_number_has_one_weight_in_its_own_units_and_a_missing_one_is_the_mean(hemiola):
+def test_a_numeric_column_has_one_unscaled_weight_and_a_missing_value_is_its_mean(hemiola):
     for first, more in ((0, []), (1000, ["--resume", "train.epochs=40"])):
         hemiola.write("flats.csv", "area,bias,town,label\n" + "".join(
             f"{area},{b},{'ab'[b % 2]},{3 * (first + 50 if area == '' else area) + 2 * b + 10}\n"
@@ -137,8 +138,8 @@ def test_a_number_has_one_weight_in_its_own_units_and_a_missing_one_is_the_mean(
 
 @pytest.mark.parametrize("slope", [3, 0])
 def test_a_column_far_from_0_is_solved_also_with_constant_labels(hemiola, slope):
-    chance = random.Random(1)
-    pairs = [(chance.gauss(0, 1), chance.gauss(0, 1)) for _ in range(500)]
+    rng = random.Random(1)
+    pairs = [(rng.gauss(0, 1), rng.gauss(0, 1)) for _ in range(500)]
     hemiola.write("far.svm", "".join(
         f"{5 + slope * (a + b)} 1:{1e6 + a} 2:{b}\n" for a, b in pairs))
     train_file(hemiola, "far.svm")

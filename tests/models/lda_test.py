@@ -14,20 +14,21 @@ from model_files import ask, model_rows
 
 pytestmark = pytest.mark.slow
 
-TOPICS, SUBJECTS, EACH = 8, 4, 150
-WORDS = [f"{'abcd'[w // EACH]}{w % EACH}" for w in range(SUBJECTS * EACH)]
-LEARNT = 110  # a perplexity; the frequencies of the words alone give twice as much
+TOPICS, SUBJECTS, SUBJECT_WORDS = 8, 4, 150
+WORDS = [f"{'abcd'[w // SUBJECT_WORDS]}{w % SUBJECT_WORDS}"
+         for w in range(SUBJECTS * SUBJECT_WORDS)]
+MAX_PERPLEXITY = 110  # a unigram model has twice this perplexity
 
 
 def documents(count, seed):
-    """Each has words of one subject, common and rare ones."""
-    chance = random.Random(seed)
-    return [[d % SUBJECTS * EACH + int(EACH * chance.random() ** 3) for _ in range(40)]
-            for d in range(count)]
+    """Each document has common and rare words of a single subject."""
+    rng = random.Random(seed)
+    return [[d % SUBJECTS * SUBJECT_WORDS + int(SUBJECT_WORDS * rng.random() ** 3)
+             for _ in range(40)] for d in range(count)]
 
 
-def text_of(some):
-    return "".join(" ".join(WORDS[w] for w in document) + "\n" for document in some)
+def text_of(corpus):
+    return "".join(" ".join(WORDS[w] for w in document) + "\n" for document in corpus)
 
 
 TRAIN, TEST = documents(300, 1), documents(20, 2)
@@ -52,7 +53,7 @@ def saved(hemiola, table, out="runs/job"):
 def check_run(hemiola, out="runs/job"):
     summary = hemiola.summary(out)
     assert {e["metrics"]["miscounted"] for e in summary["epochs"]} == {0}
-    assert summary["final"]["metrics"]["perplexity"] < LEARNT
+    assert summary["final"]["metrics"]["perplexity"] < MAX_PERPLEXITY
     topics = [(int(x) >> shift) % 128 - 1
               for row in saved(hemiola, "tokens", out) for x in row for shift in (0, 7, 14)]
     counts = [[0] * TOPICS for _ in WORDS]
@@ -87,20 +88,20 @@ def test_counts_are_exact_under_every_scheme_also_when_a_node_fails(hemiola, sch
         assert summary["survived"]["nodes_lost"] == 1
 
 
-def test_threads_lose_no_count(hemiola):
+def test_counts_are_exact_with_several_workers_in_one_process(hemiola):
     hemiola.train("--workers=4")
     check_run(hemiola)
 
 
 @pytest.mark.parametrize("victim, placement", [(0, "static"), (2, "intent")])
-def test_a_killed_node_costs_no_count_and_nothing_that_was_learnt(hemiola, victim, placement):
+def test_killing_a_node_loses_neither_counts_nor_training_progress(hemiola, victim, placement):
     run = hemiola.start("train", hemiola.job, "--nodes=3", "--workers=1", "sync.scheme=ssp(3)",
                         f"sync.placement={placement}", "train.epochs=100", *PACE)
     try:
         wait_until(lambda: hemiola.epochs_done() >= 30, of=[run])
         os.kill(nodes_of(run.pid)[victim], signal.SIGKILL)
-        said = run.communicate(timeout=120)[1]
-        assert run.returncode == 0, said
+        stderr = run.communicate(timeout=120)[1]
+        assert run.returncode == 0, stderr
     finally:
         end(run)
     summary = check_run(hemiola)
@@ -108,7 +109,7 @@ def test_a_killed_node_costs_no_count_and_nothing_that_was_learnt(hemiola, victi
     assert max(e["loss"] for e in summary["epochs"][29:]) < summary["epochs"][28]["loss"] + 0.05
 
 
-def test_a_resumed_run_is_the_one_that_was_not_interrupted(hemiola):
+def test_a_resumed_run_equals_an_uninterrupted_one_and_needs_the_same_documents(hemiola):
     hemiola.train("--workers=1", "--out=whole")
     hemiola.train("--workers=1", "train.epochs=15")
     hemiola.train("--workers=1", "--resume")
@@ -121,7 +122,7 @@ def test_a_resumed_run_is_the_one_that_was_not_interrupted(hemiola):
     assert done.returncode == 1 and "resume with the same documents" in done.stderr
 
 
-def test_only_a_resume_that_trains_replaces_the_job_of_the_run(hemiola):
+def test_only_a_successful_resume_replaces_the_saved_job_file(hemiola):
     def train(*words):
         done = hemiola.run("train", *words, "model.kind=lda", "--out=run")
         return done.returncode, (hemiola.folder / "run/job.toml").read_text()
@@ -133,7 +134,7 @@ def test_only_a_resume_that_trains_replaces_the_job_of_the_run(hemiola):
         0, first.replace("epochs = 2", "epochs = 4"))
 
 
-def test_a_run_that_learns_nothing_gets_advice_that_fits(hemiola):
+def test_a_run_that_learns_nothing_is_advised_to_train_longer_unless_interrupted(hemiola):
     assert "; train longer\n" in hemiola.train("model.beta=1000", "train.epochs=2").stderr
     run = hemiola.start("train", hemiola.job, "model.beta=1000", "train.epochs=100000",
                         "--out=long", *PACE)
@@ -156,15 +157,15 @@ def test_priors_are_learnt_unless_they_are_set(hemiola):
 
 
 @pytest.mark.quick
-def test_shares_and_perplexity_are_those_of_the_formulas(hemiola):
+def test_topic_shares_and_perplexity_match_a_reference_implementation(hemiola):
     hemiola.train("--nodes=2")
     *alpha, beta = saved(hemiola, "priors")[0]
     (totals,) = saved(hemiola, "totals")
-    chances = [[(n + beta) / (total + len(WORDS) * beta) for n, total in zip(row, totals)]
-               for row in saved(hemiola, "words")]
+    word_probabilities = [[(n + beta) / (total + len(WORDS) * beta)
+                           for n, total in zip(row, totals)] for row in saved(hemiola, "words")]
 
     def joint(shares, word):
-        return [s * c for s, c in zip(shares, chances[word])]
+        return [s * c for s, c in zip(shares, word_probabilities[word])]
 
     def fit(tokens):
         shares = [1] * TOPICS
@@ -186,7 +187,7 @@ def test_shares_and_perplexity_are_those_of_the_formulas(hemiola):
     assert json.loads(numbered)["shares"] == pytest.approx(fit([0, 0, 6]), abs=1e-4)
 
 
-def test_a_file_is_a_job_that_stops_by_itself_and_finds_the_subjects(hemiola):
+def test_training_on_a_plain_text_file_stops_by_itself_and_finds_the_subjects(hemiola):
     done = hemiola.run("train", "train.txt", "model.kind=lda", "model.topics=8", "--workers=1")
     assert done.returncode == 0, done.stderr
     assert 20 < hemiola.epochs_done("runs/train") < 300
@@ -204,11 +205,11 @@ def test_a_file_is_a_job_that_stops_by_itself_and_finds_the_subjects(hemiola):
     ("sync.compress=bf16", "needs exact counts"), ("sync.updates=lockfree", "needs exact counts"),
     ("sync.scheme=gossip", "cannot be averaged"), ("data.kind=text", 'data.kind = "bow"')])
 @pytest.mark.quick
-def test_what_cannot_work_is_refused(hemiola, setting, why):
+def test_unsupported_settings_are_rejected_with_the_reason(hemiola, setting, why):
     assert why in hemiola.refused("train", hemiola.job, "--nodes=2", setting)
 
 
-def test_the_example_finds_the_plants(hemiola):
+def test_the_example_finds_a_topic_about_plants_in_wordnet(hemiola):
     (hemiola.folder / "examples").mkdir()
     hemiola.job = hemiola.write("examples/topics.toml", (ROOT / "examples/topics.toml").read_text())
     assert hemiola.run("data", "wordnet").returncode == 0

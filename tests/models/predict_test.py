@@ -22,16 +22,16 @@ def trained(request, tmp_path_factory):
 
 
 def forget_the_range_of_ratings(hemiola):
-    """As in models of earlier versions. Their predictions are not clipped, like those that training
-    measures."""
+    """Removes the range from the manifest, as in models of earlier versions. Predictions are then
+    not clipped, and so equal those that are evaluated during training."""
     def forget(manifest):
         del manifest["facts"]["lowest_rating"], manifest["facts"]["highest_rating"]
 
     rewrite_manifest(hemiola.run_in() / "model", forget)
 
 
-def test_ratings_are_clipped_and_listed_with_what_they_are_sorted_by(hemiola):
-    """The biases of the most generous users and the best items add up to more than the scale."""
+def test_ratings_are_clipped_and_recommendations_are_sorted_by_their_rank_score(hemiola):
+    """The biases of the most generous users and the best items add up to more than 5 stars."""
     def stars(user, item):
         return max(1, min(5, user % 5 + item % 5 - 1))
 
@@ -66,28 +66,28 @@ def test_resuming_on_narrower_ratings_keeps_the_range(hemiola):
     assert (saved["lowest_rating"], saved["highest_rating"]) == (1, 5)
 
 
-def test_the_saved_model_is_the_one_that_was_measured(hemiola):
+def test_the_saved_model_is_the_one_that_was_evaluated(hemiola):
     """The RMSE on the test set, computed from predictions, is the one in the summary."""
     lines = [f"{u}\t{i}\t{1 + (u * 7 + i * 3) % 5}" for u in range(40) for i in range(30)
              if (u + i) % 3]
-    held = lines[::7]
+    held_out = lines[::7]
     hemiola.write("train.tsv", "\n".join(line for n, line in enumerate(lines) if n % 7) + "\n")
-    hemiola.write("test.tsv", "\n".join(held) + "\n")
+    hemiola.write("test.tsv", "\n".join(held_out) + "\n")
     hemiola.write("job.toml", '[data]\nkind = "ratings"\ntrain = "train.tsv"\ntest = "test.tsv"\n'
                               '[model]\nkind = "mf"\ndim = 4\n[train]\nepochs = 3\n')
     hemiola.train("--nodes", "2")
     forget_the_range_of_ratings(hemiola)
-    pairs = [line.split("\t") for line in held]
+    pairs = [line.split("\t") for line in held_out]
     done = ask(hemiola, "--user", "-", "--item", "-", "--json",
                lines="".join(f"{u}\t{i}\n" for u, i, _ in pairs))
     assert done.returncode == 0, done.stderr
-    said = [json.loads(line)["answers"][0]["rating"] for line in done.stdout.splitlines()]
-    squares = [(float(r) - p) ** 2 for (_, _, r), p in zip(pairs, said)]
+    predicted = [json.loads(line)["answers"][0]["rating"] for line in done.stdout.splitlines()]
+    squares = [(float(r) - p) ** 2 for (_, _, r), p in zip(pairs, predicted)]
     rmse = (sum(squares) / len(squares)) ** 0.5
     assert rmse == pytest.approx(hemiola.summary()["final"]["metrics"]["rmse"], rel=1e-5)
 
 
-def test_ratings_and_rows_alike_are_reported(trained):
+def test_predicted_ratings_and_cosine_similarities_match_the_saved_rows(trained):
     rows = model_rows(trained.folder / "runs/job/1/model")
     manifest = json.loads((trained.folder / "runs/job/1/model/manifest.json").read_text())
 
@@ -105,7 +105,8 @@ def test_ratings_and_rows_alike_are_reported(trained):
         set().union(*known.values()) - known[3])
     for a in best:
         assert a["rating"] == pytest.approx(rating(3, int(a["name"][5:])), abs=1e-4)
-    # The order also says what similar people took (apps/models/item_choice.h).
+    # The order is not checked here, because it also depends on which items similar users chose
+    # (apps/models/item_choice.h).
 
     def cosine(a, b):
         dot = sum(x * y for x, y in zip(a[:4], b[:4]))
@@ -119,7 +120,7 @@ def test_ratings_and_rows_alike_are_reported(trained):
                                              abs=1e-3)
 
 
-def test_an_id_of_both_a_user_and_an_item_is_answered_with_names_that_work(hemiola):
+def test_an_id_of_both_a_user_and_an_item_is_rejected_with_unambiguous_names(hemiola):
     hemiola.write("job.csv", "".join(f"{u},{i},{1 + u * i % 5}\n"
                                      for u in range(20) for i in range(20)))
     assert hemiola.run("train", "job.csv", "train.epochs=1").returncode == 0
@@ -128,18 +129,18 @@ def test_an_id_of_both_a_user_and_an_item_is_answered_with_names_that_work(hemio
     assert all(ask(hemiola, "--near", name).returncode == 0 for name in offered)
 
 
-def test_lines_are_answered_one_by_one_and_broken_ones_told(trained):
+def test_each_input_line_is_answered_and_invalid_lines_are_reported(trained):
     done = ask(trained, "--user", "-", "--item", "-", "--json", lines="0\t1\n2\n3 4\n0\t999\n")
     assert done.returncode == 1
-    said = [json.loads(line) for line in done.stdout.splitlines()]
-    assert [("error" in s) for s in said] == [False, True, False, True]
-    assert said[2]["user"] == "3" and said[2]["item"] == "4"
-    told = done.stderr.splitlines()
-    assert told[0] == "hemiola: line 2: expected user and item, separated by a tab, found `2`"
-    assert told[1] == "hemiola: line 4: no item 999 in the training data"
+    results = [json.loads(line) for line in done.stdout.splitlines()]
+    assert [("error" in s) for s in results] == [False, True, False, True]
+    assert results[2]["user"] == "3" and results[2]["item"] == "4"
+    errors = done.stderr.splitlines()
+    assert errors[0] == "hemiola: line 2: expected user and item, separated by a tab, found `2`"
+    assert errors[1] == "hemiola: line 4: no item 999 in the training data"
 
 
-def test_predict_refuses_what_makes_no_sense(trained):
+def test_predict_rejects_invalid_arguments(trained):
     def refused(*words):
         return trained.refused("predict", "runs/job", *words)
 
@@ -173,7 +174,7 @@ def nations(request, tmp_path_factory):
     return hemiola
 
 
-def test_a_knowledge_graph_has_names_and_answers_with_its_own_score(nations):
+def test_a_knowledge_graph_model_saves_names_and_predicts_with_its_scorer(nations):
     folder = nations.folder / "runs/job/1/model"
     names = (folder / "names.entities.txt").read_text().splitlines()
     relations = (folder / "names.relations.txt").read_text().splitlines()
@@ -207,7 +208,7 @@ def triples(part):
                                       ["model.scorer=transe", "model.norm=2"],
                                       ["sync.placement=intent"], ["sync.placement=relocate"],
                                       ["sync.placement=nups(5)"]])
-def test_ranks_of_predictions_are_those_that_the_run_measured(nations, settings):
+def test_ranks_of_predictions_give_the_mrr_that_the_run_reported(nations, settings):
     nations.train("--quiet", "job.name=ranked", "sync.scheme=bsp", "model.scorer=complex",
                   *settings)
     test = triples("test")
@@ -233,9 +234,9 @@ def test_ranks_of_predictions_are_those_that_the_run_measured(nations, settings)
     assert mrr == pytest.approx(nations.summary("runs/ranked")["final"]["metrics"]["mrr"], abs=2e-3)
 
 
-def test_exports_of_named_rows_carry_the_names(nations):
-    said = export(nations, "--to", "npy")
-    assert [line.split(":")[0] for line in said] == [
+def test_exports_of_named_rows_include_the_names(nations):
+    output = export(nations, "--to", "npy")
+    assert [line.split(":")[0] for line in output] == [
         f"runs/job/1/export/{f}" for f in ["entities.npy", "entities.names.txt", "relations.npy",
                                          "relations.names.txt"]]
     names = (nations.folder / "runs/job/1/model/names.entities.txt").read_text()
@@ -248,7 +249,7 @@ def test_exports_of_named_rows_carry_the_names(nations):
     assert [line.split(" ")[0] for line in lines[1:]] == names.splitlines()
 
 
-def test_a_name_that_is_not_there_is_reported_with_what_is_near(nations):
+def test_an_unknown_name_is_reported_with_similar_names(nations):
     for typed in ["usb", "USA"]:
         assert nations.refused("predict", "runs/job", "--near", typed) == (
             f"no row of table `entities` is called `{typed}`; near it are `usa`")
@@ -257,11 +258,11 @@ def test_a_name_that_is_not_there_is_reported_with_what_is_near(nations):
     assert [line for line in near.stdout.splitlines() if not line.startswith(" ")] == ["usa", "uk"]
 
 
-def test_word_vectors_find_the_words_of_the_same_places(hemiola):
-    """Two kinds of words that never meet: each word is nearest to one of its kind."""
+def test_the_nearest_word_vectors_are_those_of_words_with_the_same_contexts(hemiola):
+    """Two kinds of words never share a sentence, so a word's neighbours are of its own kind."""
     kinds = [["cat", "dog", "cow", "hen"], ["iron", "tin", "lead", "zinc"]]
-    chance = random.Random(1)
-    sentences = [" ".join(chance.choices(kinds[n % 2], k=8)) for n in range(3000)]
+    rng = random.Random(1)
+    sentences = [" ".join(rng.choices(kinds[n % 2], k=8)) for n in range(3000)]
     hemiola.write("text.txt", "\n".join(sentences) + "\n")
     hemiola.write("job.toml", '[data]\nkind = "text"\ntrain = "text.txt"\n[model]\n'
                               'kind = "word2vec"\ndim = 8\nsubsample = 0\n[train]\nepochs = 3\n')
@@ -270,19 +271,19 @@ def test_word_vectors_find_the_words_of_the_same_places(hemiola):
                lines="".join(word + "\n" for kind in kinds for word in kind))
     assert done.returncode == 0, done.stderr
     for line in done.stdout.splitlines():
-        said = json.loads(line)
-        (kind,) = [k for k in kinds if said["near"] in k]
-        assert {a["name"] for a in said["answers"]} | {said["near"]} == set(kind)
+        result = json.loads(line)
+        (kind,) = [k for k in kinds if result["near"] in k]
+        assert {a["name"] for a in result["answers"]} | {result["near"]} == set(kind)
     done = ask(hemiola, "--analogy", "cat dog cow", "--top", "1", "--json")
     assert json.loads(done.stdout)["answers"][0]["name"] == "hen"
-    said = export(hemiola, "--to", "word2vec", "--out", "v.txt")
-    assert said[0].startswith("v.txt: 8 x 8 floats")
+    output = export(hemiola, "--to", "word2vec", "--out", "v.txt")
+    assert output[0].startswith("v.txt: 8 x 8 floats")
     head, *lines = (hemiola.folder / "v.txt").read_text().splitlines()
     assert head == "8 8" and {line.split(" ")[0] for line in lines} == {*kinds[0], *kinds[1]}
     hemiola.refused("predict", "runs/job", "--near", "cat", "--table", "outputs")
 
 
-def test_what_the_training_data_say_can_be_left_out(nations):
+def test_the_new_option_leaves_out_known_triples(nations):
     known = {(h, r, t) for h, r, t in triples("train")}
     head, relation, _ = sorted(known)[0]
     words = ["--head", head, "--relation", relation, "--top", "14", "--json"]
@@ -300,7 +301,7 @@ def test_what_the_training_data_say_can_be_left_out(nations):
 
 
 def ratings():
-    """Names instead of numbers, and a first line with the names of the columns."""
+    """Returns a header line and ratings in which users and items have names instead of numbers."""
     return ["reviewer,film,stars"], [
         f"ann{u},film {i},{2 + 2 * (u % 2 == i % 2)}" for u in range(30) for i in range(40)]
 
@@ -310,14 +311,14 @@ def clicks():
 
 
 def classes():
-    chance = random.Random(1)
-    labels = [chance.choice([1, 2]) for _ in range(3000)]
-    return [], [f"{label} {label + 3 * (chance.random() < 0.2)}:1 9:0.5" for label in labels]
+    rng = random.Random(1)
+    labels = [rng.choice([1, 2]) for _ in range(3000)]
+    return [], [f"{label} {label + 3 * (rng.random() < 0.2)}:1 9:0.5" for label in labels]
 
 
 def numbers():
-    chance = random.Random(1)
-    values = [chance.random() for _ in range(3000)]
+    rng = random.Random(1)
+    values = [rng.random() for _ in range(3000)]
     return [], [f"{2 * v + 1:.4f} 2:{v:.4f}" for v in values]
 
 
@@ -336,13 +337,13 @@ MODELS = {
 
 
 @pytest.mark.parametrize("kind", MODELS)
-def test_a_file_is_scored_line_by_line_as_well_as_the_run_says(hemiola, kind):
-    made, model, columns = MODELS[kind]
-    heading, lines = made()
+def test_a_file_is_scored_line_by_line_with_the_metrics_that_the_run_reported(hemiola, kind):
+    make_data, model, columns = MODELS[kind]
+    heading, lines = make_data()
     random.Random(2).shuffle(lines)
-    held = len(lines) // 10
-    hemiola.write("train.txt", "\n".join(heading + lines[held:]) + "\n")
-    hemiola.write("test.txt", "\n".join(heading + lines[:held]) + "\n")
+    held_out = len(lines) // 10
+    hemiola.write("train.txt", "\n".join(heading + lines[held_out:]) + "\n")
+    hemiola.write("test.txt", "\n".join(heading + lines[:held_out]) + "\n")
     sparse = dict.fromkeys(("classes", "numbers", "net"), "libsvm")
     data = {**sparse, "kge": "triples"}.get(kind, "ratings")
     hemiola.write("job.toml", f'[data]\nkind = "{data}"\ntrain = "train.txt"\n'
@@ -353,13 +354,13 @@ def test_a_file_is_scored_line_by_line_as_well_as_the_run_says(hemiola, kind):
     done = ask(hemiola, "--input", "test.txt")
     assert done.returncode == 0, done.stderr
     scores = done.stdout.splitlines()
-    assert len(scores) == len(heading) + held
+    assert len(scores) == len(heading) + held_out
     assert all(len(line.split("\t")) == columns for line in scores)
     assert all(float(word) is not None for line in scores[len(heading):] for word in line.split())
-    said, *hints = done.stderr.splitlines()
-    assert len(hints) == (kind == "kge")  # the model knows of no validation set
-    what, _, quality = said.partition(":  ")
-    assert what.startswith(f"{held} ") and what.endswith(" of test.txt")
+    report, *hints = done.stderr.splitlines()
+    assert len(hints) == (kind == "kge")  # a hint that the model has no validation set
+    scored, _, quality = report.partition(":  ")
+    assert scored.startswith(f"{held_out} ") and scored.endswith(" of test.txt")
     words = quality.split()
     assert dict(zip(words[::2], map(float, words[1::2]))) == pytest.approx(
         hemiola.summary()["final"]["metrics"], rel=1e-3)
@@ -367,8 +368,8 @@ def test_a_file_is_scored_line_by_line_as_well_as_the_run_says(hemiola, kind):
     assert piped.stdout == done.stdout and piped.stderr == done.stderr.replace(
         "test.txt", "standard input")
     objects = ask(hemiola, "--input", "test.txt", "--json").stdout.splitlines()
-    assert len(objects) == held and all(len(json.loads(line)) == columns for line in objects)
-    # Each line stands beside its score, also behind an empty one.
+    assert len(objects) == held_out and all(len(json.loads(line)) == columns for line in objects)
+    # Output lines stay aligned with input lines, also after empty lines and comments.
     lines = (hemiola.folder / "test.txt").read_text().splitlines()
     comment = "" if kind == "kge" else "# a comment"
     hemiola.write("gaps.txt", "\n".join(["", *lines[:7], "", comment, *lines[7:], ""]) + "\n")
@@ -376,7 +377,7 @@ def test_a_file_is_scored_line_by_line_as_well_as_the_run_says(hemiola, kind):
         "", *scores[:7], "", "", *scores[7:], "", ""]
 
 
-def test_what_has_no_rating_yet_is_scored_too(hemiola):
+def test_a_file_without_a_rating_column_is_scored_too(hemiola):
     heading, lines = ratings()
     hemiola.write("train.csv", "\n".join(heading + lines) + "\n")
     hemiola.write("job.toml", '[data]\ntrain = "train.csv"\ncolumns = { rating = "stars" }\n'
@@ -404,13 +405,13 @@ def test_labels_that_the_model_does_not_have_are_reported(hemiola):
         "not measured: 500 lines of new.svm, with labels that are none of the model's: 2")
 
 
-def test_a_table_with_three_kinds_is_learnt_and_told_by_name(hemiola):
-    chance = random.Random(1)
+def test_a_table_with_three_classes_is_learnt_and_classes_are_predicted_by_name(hemiola):
+    rng = random.Random(1)
     kinds = {"bream": 30, "perch": 20, "smelt": 10}
 
     def fish(count):
-        names = [chance.choice(list(kinds)) for _ in range(count)]
-        return [f"{kinds[k] + chance.gauss(0, 2):.2f},{chance.choice('ab')},{k}" for k in names]
+        names = [rng.choice(list(kinds)) for _ in range(count)]
+        return [f"{kinds[k] + rng.gauss(0, 2):.2f},{rng.choice('ab')},{k}" for k in names]
 
     new = fish(200)
     hemiola.write("fish.csv", "\n".join(["length,lake,kind"] + fish(2000)) + "\n")
@@ -420,9 +421,9 @@ def test_a_table_with_three_kinds_is_learnt_and_told_by_name(hemiola):
     done = ask(hemiola, "--input", "new.csv", run="runs/fish")
     heading, *lines = done.stdout.splitlines()
     assert heading == "class\tprobability"
-    right = sum(a.split("\t")[0] == b.split(",")[2] for a, b in zip(lines, new)) / len(new)
-    assert right > 0.95
-    assert right == pytest.approx(hemiola.summary("runs/fish")["final"]["metrics"]["accuracy"])
+    accuracy = sum(a.split("\t")[0] == b.split(",")[2] for a, b in zip(lines, new)) / len(new)
+    assert accuracy > 0.95
+    assert accuracy == pytest.approx(hemiola.summary("runs/fish")["final"]["metrics"]["accuracy"])
     hemiola.write("new.csv", "\n".join(["length,lake,kind", *new[:9], "", "31,a,eel", *new[9:]]))
     done = ask(hemiola, "--input", "new.csv", run="runs/fish")
     assert done.stdout.splitlines()[:11] == [heading, *lines[:9], ""]
@@ -435,13 +436,13 @@ def test_a_table_with_three_kinds_is_learnt_and_told_by_name(hemiola):
                            "the first: lake=c\n")
 
 
-def test_images_get_their_classes(hemiola):
+def test_the_classes_of_images_are_predicted(hemiola):
     """Class 1 is bright on the left, class 0 on the right."""
-    chance = random.Random(1)
+    rng = random.Random(1)
 
     def images(name, count):
-        labels = [chance.randrange(2) for _ in range(count)]
-        pixels = b"".join(bytes(chance.randrange(100) + 100 * ((x < 2) == (label == 1))
+        labels = [rng.randrange(2) for _ in range(count)]
+        pixels = b"".join(bytes(rng.randrange(100) + 100 * ((x < 2) == (label == 1))
                                 for _ in range(4) for x in range(4)) for label in labels)
         hemiola.write(f"{name}-images-idx3", struct.pack(">4I", 0x803, count, 4, 4) + pixels)
         hemiola.write(f"{name}-labels-idx1", struct.pack(">2I", 0x801, count) + bytes(labels))
@@ -454,9 +455,9 @@ def test_images_get_their_classes(hemiola):
     hemiola.train("--quiet")
     done = ask(hemiola, "--input", "test-images-idx3")
     found = [line.split("\t") for line in done.stdout.splitlines()]
-    right = sum(int(c) == label for (c, _), label in zip(found, labels)) / len(labels)
-    assert right > 0.9 and all(0.5 <= float(share) <= 1 for _, share in found)
+    accuracy = sum(int(c) == label for (c, _), label in zip(found, labels)) / len(labels)
+    assert accuracy > 0.9 and all(0.5 <= float(share) <= 1 for _, share in found)
     metrics = hemiola.summary()["final"]["metrics"]
-    assert right == pytest.approx(metrics["accuracy"])
+    assert accuracy == pytest.approx(metrics["accuracy"])
     assert done.stderr == (f"200 images of test-images-idx3:  accuracy {metrics['accuracy']:.5g}  "
                            f"log_loss {metrics['log_loss']:.5g}\n")

@@ -14,7 +14,8 @@ from reproduction import data
 from reproduction.claims import WORKS
 from reproduction.lab import Lab, reaches
 
-# The work, words of its claim, and what is changed in the commands of its runs.
+# Negative controls. Each has a key of WORKS, a phrase that identifies one of its claims, and a
+# pattern and a replacement that switch the mechanism off in the arguments of its runs.
 CONTROLS = {
     "no slack": ("staleness", "bsp takes", r"ssp\(10\)", "bsp"),
     "no bound": ("staleness", "without a bound", r"ssp\(10\)", "ssp(1000)"),
@@ -30,7 +31,7 @@ CONTROLS = {
 
 
 @pytest.fixture(scope="module")
-def find(request, tmp_path_factory):
+def reproduce(request, tmp_path_factory):
     folder = tmp_path_factory.mktemp("runs")
 
     def finding(work, without=None):
@@ -43,23 +44,24 @@ def find(request, tmp_path_factory):
 
 
 @pytest.mark.parametrize("work", WORKS)
-def test_the_claims_hold_as_the_page_says(find, work):
-    finding = find(work)
+def test_the_claims_hold_as_the_page_says(reproduce, work):
+    finding = reproduce(work)
     page = (ROOT / "docs/reference/reproduction.md").read_text(encoding="utf-8")
     for claim, holds in finding.holds.items():
         assert holds, (claim, finding.tables)
         assert f"Holds: {claim}." in page
-        assert any(of == work and words in claim for of, words, *_ in CONTROLS.values())
+        assert any(control_work == work and words in claim
+                   for control_work, words, *_ in CONTROLS.values())
     assert ElementTree.fromstring(finding.picture).tag.endswith("svg")
 
 
 @pytest.mark.parametrize("control", CONTROLS)
-def test_a_claim_fails_without_its_mechanism(find, control):
+def test_a_claim_fails_without_its_mechanism(reproduce, control):
     work, words, *without = CONTROLS[control]
-    finding = find(work, without)
+    finding = reproduce(work, without)
     assert {holds for claim, holds in finding.holds.items() if words in claim} == {False}
 
 
-def test_a_target_counts_only_from_where_a_curve_keeps_it():
+def test_a_target_counts_as_reached_only_once_the_curve_stays_below_it():
     points = [(1, 9), (2, 4), (3, 6), (4, 2)]
     assert [reaches(points, target) for target in (10, 5, 1)] == [1, 3.25, math.inf]

@@ -18,7 +18,7 @@ SAMPLINGS = ["independent", "pool", "pool(4, 50)", "postponed", "local"]
 
 @pytest.fixture
 def circle(hemiola):
-    """Sums on a circle, of which a model with complex numbers knows all after seeing most."""
+    """A graph of additions modulo N, whose held-out triples a complex-valued model can infer."""
     sums = [(i, k) for i in range(N) for k in (1, 2, 3, 5, 8, 13)]
     facts = [(f"e{i}", f"plus{k}", f"e{(i + k) % N}") for i, k in sums]
     random.Random(3).shuffle(facts)
@@ -46,16 +46,16 @@ evaluate_every = 0
 
 @pytest.fixture
 def topics(hemiola):
-    """A text whose sentences each keep to one of eight topics, and how alike its words are."""
-    chance = random.Random(5)
+    """A text whose sentences each use one of eight topics, and similarity scores for word pairs."""
+    rng = random.Random(5)
     lines = []
     for _ in range(6000):
-        topic = chance.randrange(8)
-        lines.append(" ".join(f"t{topic}w{chance.randrange(10)}" for _ in range(8)))
+        topic = rng.randrange(8)
+        lines.append(" ".join(f"t{topic}w{rng.randrange(10)}" for _ in range(8)))
     hemiola.write("text.txt", "\n".join(lines) + "\n")
     pairs = []
     for _ in range(200):
-        a, b, c, d = (chance.randrange(n) for n in (8, 8, 10, 10))
+        a, b, c, d = (rng.randrange(n) for n in (8, 8, 10, 10))
         pairs.append(f"t{a}w{c}\tt{b}w{d}\t{9 if a == b else 1}")
     hemiola.write("topics.txt", "\n".join(pairs) + "\n")
     hemiola.job = hemiola.write("job.toml", """
@@ -81,10 +81,10 @@ def mrr(hemiola, out="runs/job"):
 
 
 @pytest.mark.quick
-def test_facts_that_were_not_seen_are_found(circle):
-    said = circle.train().stdout
-    assert "300 triples to train on, 30 to try settings, 30 to test" in said
-    assert "60 entities, 6 relations" in said
+def test_held_out_triples_are_ranked_highly(circle):
+    stdout = circle.train().stdout
+    assert "300 triples to train on, 30 to try settings, 30 to test" in stdout
+    assert "60 entities, 6 relations" in stdout
     assert mrr(circle) > 0.9
 
 
@@ -100,7 +100,7 @@ def test_every_scorer_and_loss_learns(circle, model, least):
 
 @pytest.mark.parametrize("on,names", [("test", ["mrr"]), ("valid", ["valid_mrr"]),
                                       ("both", ["mrr", "valid_mrr"]), ("none", [])])
-def test_what_is_measured_can_be_chosen(circle, on, names):
+def test_evaluate_on_selects_the_splits_that_are_evaluated(circle, on, names):
     circle.train(f"train.evaluate_on={on}")
     metrics = circle.summary()["final"]["metrics"]
     assert [m for m in metrics if m.endswith("mrr")] == names
@@ -119,8 +119,8 @@ def test_three_nodes_learn_a_graph_under_every_scheme(circle, scheme):
 def test_three_nodes_learn_a_graph_under_every_placement(circle, placement):
     circle.train("--nodes", "3", f"sync.placement={placement}", "train.batch_size=4")
     assert mrr(circle) > 0.8
-    told = "" if placement == "static" else f" placement={placement}"
-    assert circle.summary()["sync"] == "essp(3)" + told
+    suffix = "" if placement == "static" else f" placement={placement}"
+    assert circle.summary()["sync"] == "essp(3)" + suffix
 
 
 @pytest.mark.parametrize("sampling", SAMPLINGS)
@@ -154,9 +154,9 @@ def test_a_graph_is_learnt_in_the_simulator_too(circle):
 @pytest.mark.parametrize("nodes,placement", [("1", "static"), ("3", "static"), ("3", "nups"),
                                              ("3", "intent")])
 @pytest.mark.quick
-def test_words_of_one_topic_come_to_lie_together(topics, nodes, placement):
-    said = topics.train("--nodes", nodes, f"sync.placement={placement}").stdout
-    assert "48 k words to train on" in said and "80 different ones, 200 pairs of topics" in said
+def test_words_of_the_same_topic_get_similar_vectors(topics, nodes, placement):
+    stdout = topics.train("--nodes", nodes, f"sync.placement={placement}").stdout
+    assert "48 k words to train on" in stdout and "80 different ones, 200 pairs of topics" in stdout
     assert topics.summary()["final"]["metrics"]["topics"] > 0.5
 
 
@@ -167,7 +167,7 @@ def test_the_data_sets_are_listed(hemiola):
 
 
 @pytest.mark.skipif(not WORDNET.exists(), reason="wordnet-base is not installed")
-def test_a_graph_is_made_of_wordnet_and_learnt(hemiola):
+def test_a_graph_is_generated_from_wordnet_and_learnt(hemiola):
     done = hemiola.run("data", "wordnet", "--out", "runs/wordnet")
     assert done.returncode == 0, done.stderr
     assert "3134 to test" in done.stdout
@@ -190,7 +190,7 @@ def test_the_same_seed_makes_the_same_files(hemiola):
     assert content("a", "test.txt") != content("c", "test.txt")
 
 
-def test_nations_reach_their_known_quality(hemiola):
+def test_the_nations_data_set_is_learnt_to_the_expected_mrr(hemiola):
     if not (SHARED / "nations").exists():
         pytest.skip(f"{SHARED}/nations is not here")
     hemiola.train("--quiet", "data.kind=triples", "model.kind=kge", "model.dim=32",

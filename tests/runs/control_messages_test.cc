@@ -18,9 +18,9 @@ namespace {
 
 struct Length {
   int epochs = 2;
-  size_t steps = 32;           // of each worker in an epoch
-  size_t idle_seconds = 0;     // for which all workers compute in one step
-  uint32_t micro_batches = 1;  // for each worker in a step
+  size_t steps = 32;           // per worker and epoch
+  size_t idle_seconds = 0;     // the length of one extra step in which all workers only compute
+  uint32_t micro_batches = 1;  // per worker and step
 };
 
 constexpr size_t kExamplesPerSecond = 1000;
@@ -113,8 +113,8 @@ TEST(SlowControlMessages, Grow_at_most_logarithmically_up_to_256_nodes) {
   for (const std::string& scheme : kSchemes) expect_logarithmic_growth(scheme, 256);
 }
 
-// The messages of the whole job that a thousand more blocks of 1 ms for each worker cause, without
-// those that the same steps would cause outside of blocks.
+// Returns how many more messages the whole job sends if each worker processes 1000 more blocks of
+// 1 ms. The messages that the same steps would cause outside of blocks are subtracted.
 double messages_for_short_blocks(int nodes) {
   const auto messages = [&](size_t blocks_per_worker, size_t plain_steps) {
     Config config = silent({.nodes = nodes,
@@ -152,7 +152,7 @@ TEST(ControlMessages, The_leader_gets_no_more_claims_per_second_in_a_larger_job)
                many = messages_for_more_micro_batches(64);
   fmt::print("messages for 0.2 s of micro-batches: {} with 16 nodes, {} with 64\n", few, many);
   EXPECT_GT(few, 0);
-  EXPECT_LE(many, 2 * few);  // with a claim for each, there would be four times as many
+  EXPECT_LE(many, 2 * few);  // one claim per micro-batch would give four times as many
 }
 
 }  // namespace

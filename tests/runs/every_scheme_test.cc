@@ -40,24 +40,24 @@ std::string words() {
   std::string text;
   Random random(4);
   for (int line = 0; line < 300; ++line) {
-    const auto circle = random.below(10);
+    const auto topic = random.below(10);
     for (int i = 0; i < 20; ++i) {
-      text += "w" + std::to_string(circle * 5 + random.below(5)) + (i == 19 ? "\n" : " ");
+      text += "w" + std::to_string(topic * 5 + random.below(5)) + (i == 19 ? "\n" : " ");
     }
   }
   return text;
 }
 
-void put_number(std::string& text, uint32_t n) {
+void put_big_endian(std::string& text, uint32_t n) {
   for (int shift = 24; shift >= 0; shift -= 8) text += static_cast<char>(n >> shift);
 }
 
 // Images of 8 x 8, with a bright row that shows their class.
-std::pair<std::string, std::string> pictures(uint32_t count, uint64_t seed) {
+std::pair<std::string, std::string> make_images(uint32_t count, uint64_t seed) {
   std::string images, labels;
   Random random(seed);
-  put_number(images, 0x803), put_number(images, count), put_number(images, 8);
-  put_number(images, 8), put_number(labels, 0x801), put_number(labels, count);
+  put_big_endian(images, 0x803), put_big_endian(images, count), put_big_endian(images, 8);
+  put_big_endian(images, 8), put_big_endian(labels, 0x801), put_big_endian(labels, count);
   for (uint32_t i = 0; i < count; ++i) {
     const auto label = random.below(8);
     labels += static_cast<char>(label);
@@ -71,12 +71,12 @@ std::pair<std::string, std::string> pictures(uint32_t count, uint64_t seed) {
 class EveryScheme : public testing::TestWithParam<std::string> {
  protected:
   std::vector<Model> models() {
-    const auto [images, labels] = pictures(1200, 1);
+    const auto [images, labels] = make_images(1200, 1);
     folder_.write("train-images-idx3-ubyte", images);
     folder_.write("train-labels-idx1-ubyte", labels);
-    const auto [few, few_labels] = pictures(200, 2);
-    folder_.write("t10k-images-idx3-ubyte", few);
-    folder_.write("t10k-labels-idx1-ubyte", few_labels);
+    const auto [test_images, test_labels] = make_images(200, 2);
+    folder_.write("t10k-images-idx3-ubyte", test_images);
+    folder_.write("t10k-labels-idx1-ubyte", test_labels);
     const std::string at = folder_.path("");
     return {
         {"mf", {"data.examples=20000", "data.users=100", "data.items=60", "model.dim=4"}},
@@ -143,12 +143,12 @@ INSTANTIATE_TEST_SUITE_P(Schemes, EveryScheme,
                                          "pushsum", "consensus", "backup_workers", "groups(2, 2)"),
                          scheme_name);
 
-// All codecs that a scheme accepts. One scheme of each kind is enough for codecs.
-struct Packed {
+// The codecs to test with a scheme. It is enough to test one scheme of each kind.
+struct SchemeCodecs {
   const char* scheme;
   std::vector<std::string> codecs;
 };
-const Packed kPacked[] = {
+const SchemeCodecs kSchemeCodecs[] = {
     {"ssp(2)", {"bf16", "quantise(8)", "quantise(4)", "quantise(2)"}},
     {"async", {"bf16", "quantise(4)"}},
     {"allreduce",
@@ -159,12 +159,12 @@ const Packed kPacked[] = {
     {"groups(4, 2)", {"bf16", "quantise(8)", "quantise(4)"}},
 };
 
-// Very small vectors are sent as they are, so these models are a little larger.
+// Very small vectors are sent uncompressed, so this test makes the models a little larger.
 class EveryCodec : public EveryScheme {};
 
 TEST_P(EveryCodec, Every_model_learns_and_sends_less) {
-  for (const Packed& packed : kPacked) {
-    if (packed.scheme != GetParam()) continue;
+  for (const SchemeCodecs& entry : kSchemeCodecs) {
+    if (entry.scheme != GetParam()) continue;
     for (Model model : models()) {
       const std::map<std::string, std::string> larger = {
           {"mf", "model.dim=16"},       {"linear", "data.features=3000"},
@@ -173,11 +173,11 @@ TEST_P(EveryCodec, Every_model_learns_and_sends_less) {
           {"bpr", "model.dim=16"}};
       model.settings.push_back(larger.at(model.name));
       if (!parse_scheme(GetParam()).average) model.settings.push_back("sync.placement=static");
-      const double floats = run(model, GetParam()).summary->totals.bytes_sent;
-      for (const std::string& codec : packed.codecs) {
+      const double uncompressed_bytes = run(model, GetParam()).summary->totals.bytes_sent;
+      for (const std::string& codec : entry.codecs) {
         const RunFinished result = run(model, GetParam(), codec);
         const double first = result.summary->epochs.at(0).loss, last = result.loss;
-        const double share = result.summary->totals.bytes_sent / floats;
+        const double share = result.summary->totals.bytes_sent / uncompressed_bytes;
         EXPECT_LT(last, 0.97 * first) << model.name << " " << codec;
         EXPECT_LT(share, 0.95) << model.name << " " << codec;
         std::printf("%-9s %-12s loss %.4g -> %.4g, %.2f of the bytes\n", model.name.c_str(),

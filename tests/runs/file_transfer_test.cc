@@ -18,32 +18,33 @@
 namespace hemiola {
 namespace {
 
-std::string content(uint64_t seed, size_t size) {
+std::string random_content(uint64_t seed, size_t size) {
   Random random(seed);
   std::string text(size, '\0');
   for (char& c : text) c = static_cast<char>(random.below(256));
   return text;
 }
 
-const std::string kLong = content(1, (5 << 20) + 7);
+const std::string kLongContent = random_content(1, (5 << 20) + 7);
 
 // Fetches a file, sends it back, and does the same with an empty one.
-void there_and_back(const CallRunner& ask, const test::TempFolder& own, const std::string& mark) {
-  const FileTransfer carrier(ask, NodeId{0});
+void fetch_and_send_back(const CallRunner& run_call, const test::TempFolder& local,
+                         const std::string& prefix) {
+  const FileTransfer client(run_call, NodeId{0});
   for (const std::string name : {"long", "empty"}) {
-    carrier.fetch(name, own.path(mark + name));
-    carrier.send(own.path(mark + name), mark + name);
+    client.fetch(name, local.path(prefix + name));
+    client.send(local.path(prefix + name), prefix + name);
   }
-  EXPECT_THROW(carrier.fetch("none", own.path("none")), Error);
-  EXPECT_THROW(carrier.fetch("../" + mark, own.path("none")), Error);
-  EXPECT_FALSE(own.has("none"));
+  EXPECT_THROW(client.fetch("none", local.path("none")), Error);
+  EXPECT_THROW(client.fetch("../" + prefix, local.path("none")), Error);
+  EXPECT_FALSE(local.has("none"));
 }
 
-TEST(Carry, Files_arrive_whole_in_the_simulator_though_links_break) {
+TEST(SimulatedFileTransfer, Files_arrive_intact_although_links_break) {
   uint64_t lost = 0;
   for (uint64_t seed = 0; seed < 10; ++seed) {
-    test::TempFolder served, own;
-    served.write("long", kLong);
+    test::TempFolder served, local;
+    served.write("long", kLongContent);
     served.write("empty", "");
     sim::WorldOptions options;
     options.seed = seed;
@@ -58,17 +59,17 @@ TEST(Carry, Files_arrive_whole_in_the_simulator_though_links_break) {
       auto core = std::make_unique<NodeCore>(NodeId{n});
       core->add(StateMachineId::files, std::make_unique<FileStateMachine>(seed));
       world.add_node(std::move(core), [&, n](WorkerPort& port) {
-        const CallRunner ask = [&port](Call& call) { port.call(call); };
+        const CallRunner run_call = [&port](Call& call) { port.call(call); };
         if (n == 0)
-          return FileServer(ask, files_in(served.path("")), files_in(served.path(""))).serve();
-        there_and_back(ask, own, std::to_string(n));
+          return FileServer(run_call, files_in(served.path("")), files_in(served.path(""))).serve();
+        fetch_and_send_back(run_call, local, std::to_string(n));
       });
     }
     world.start_without_cluster(sim::membership_of(3, 1));
     EXPECT_FALSE(world.run().finished);  // nobody tells the server that all is done
-    for (const char* mark : {"1", "2"}) {
-      EXPECT_TRUE(served.read(mark + std::string("long")) == kLong) << "seed " << seed;
-      EXPECT_TRUE(served.has(mark + std::string("empty")));
+    for (const char* prefix : {"1", "2"}) {
+      EXPECT_TRUE(served.read(prefix + std::string("long")) == kLongContent) << "seed " << seed;
+      EXPECT_TRUE(served.has(prefix + std::string("empty")));
     }
     EXPECT_EQ(names_in(served.path("")).size(), 6u);  // no partial files are left
     for (const uint32_t n : {0, 1, 2}) lost += world.counters(NodeId{n}).messages_lost;
@@ -76,7 +77,8 @@ TEST(Carry, Files_arrive_whole_in_the_simulator_though_links_break) {
   EXPECT_GT(lost, 10u);
 }
 
-// Runs a node in a process of its own. Beside its loop `work` runs in a thread that is no worker.
+// Runs a node in a child process. `work` runs next to the node's event loop, in a thread that is
+// not a worker.
 pid_t start_node(net::Listener& listener, NodeId self, const net::Toy& toy,
                  const std::function<void(const CallRunner&)>& work) {
   const pid_t pid = ::fork();
@@ -115,41 +117,41 @@ int status_of(pid_t pid) {
 class TransferProcesses : public testing::Test {
  protected:
   TransferProcesses() {
-    served_.write("long", kLong);
+    served_.write("long", kLongContent);
     served_.write("empty", "");
     for (const char* name : {"node0", "node1"}) {
-      listeners_.push_back(net::Listener::open("unix:" + own_.path(name)));
+      listeners_.push_back(net::Listener::open("unix:" + local_.path(name)));
       toy_.addresses.push_back(listeners_.back().address());
     }
-    server_ = start_node(listeners_[0], NodeId{0}, toy_, [this](const CallRunner& ask) {
-      FileServer(ask, files_in(served_.path("")), files_in(served_.path(""))).serve();
+    server_ = start_node(listeners_[0], NodeId{0}, toy_, [this](const CallRunner& run_call) {
+      FileServer(run_call, files_in(served_.path("")), files_in(served_.path(""))).serve();
     });
   }
   pid_t start_client(const std::function<void(const CallRunner&)>& work) {
     return start_node(listeners_[1], NodeId{1}, toy_, work);
   }
 
-  test::TempFolder served_, own_;
+  test::TempFolder served_, local_;
   std::vector<net::Listener> listeners_;
   net::Toy toy_;
   pid_t server_;
 };
 
-TEST_F(TransferProcesses, Files_arrive_whole) {
-  const pid_t client =
-      start_client([this](const CallRunner& ask) { there_and_back(ask, own_, "1"); });
+TEST_F(TransferProcesses, Files_arrive_intact) {
+  const pid_t client = start_client(
+      [this](const CallRunner& run_call) { fetch_and_send_back(run_call, local_, "1"); });
   EXPECT_EQ(status_of(client), 0);
   EXPECT_EQ(status_of(server_), 0);
-  EXPECT_TRUE(served_.read("1long") == kLong);
+  EXPECT_TRUE(served_.read("1long") == kLongContent);
   EXPECT_EQ(names_in(served_.path("")).size(), 4u);
 }
 
-TEST_F(TransferProcesses, A_sender_that_fails_leaves_nothing) {
-  const pid_t client = start_client([](const CallRunner& ask) {
+TEST_F(TransferProcesses, A_sender_that_fails_leaves_no_partial_file) {
+  const pid_t client = start_client([](const CallRunner& run_call) {
     for (const auto what : {FileRequest::What::create, FileRequest::What::write}) {
       AskFile half;
       half.request = {what, "half", 0, 0, Bytes::copy_of("a part")};
-      ask(half);
+      run_call(half);
     }
     ::pause();
   });

@@ -59,7 +59,7 @@ TEST(KgeUmls, Each_scorer_ranks_the_facts_of_a_real_graph_well) {
   }
 }
 
-TEST(KgeUmls, Own_negatives_with_the_self_adversarial_loss_do_as_well) {
+TEST(KgeUmls, Unshared_negatives_with_the_self_adversarial_loss_also_rank_facts_well) {
   if (file("train").empty()) GTEST_SKIP() << "no " << kFolder;
   const TripleData data = read_triples(file("train"), file("valid"), file("test"));
   KgeOptions options;

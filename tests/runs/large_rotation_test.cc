@@ -23,8 +23,8 @@ struct GridJob {
   Config config = runtime::silent(
       {.nodes = kNodes, .scheme = "rotate", .simulation = {.ns_per_example = 1e5, .spread = 0.3}});
   uint32_t height = 2 * kNodes, width = 3 * kNodes;
-  uint32_t examples = 4, examples_in_first_column = 4;  // of a block
-  double stray_chance = 0;  // that a block also takes a partition of another column
+  uint32_t examples = 4, examples_in_first_column = 4;  // per block
+  double stray_chance = 0;  // probability that a block also accesses a random moving partition
   bool network_faults = false;
   std::vector<Simulation::NodeAt> leaves = {};  // only with `network_faults`
 };
@@ -137,12 +137,13 @@ TEST(SlowLargeRotation, A_node_that_leaves_hands_over_its_partitions) {
 }
 
 // The second job is also the negative control of the oracle's count of shared columns.
-TEST(SlowLargeRotation, Workers_share_a_column_only_if_it_exceeds_the_work_of_one_of_them) {
+TEST(SlowLargeRotation, Workers_share_a_column_only_if_its_work_exceeds_the_mean_per_worker) {
   EXPECT_EQ(run_grid({.height = kNodes, .examples_in_first_column = 12}).shared_columns, 0u);
   EXPECT_GT(run_grid({.height = kNodes, .examples_in_first_column = 100}).shared_columns, 0u);
 }
 
-// In a fixed ring, or if nobody took over its rows, the job would take ten times as long.
+// The job would take ten times as long if partitions moved in a fixed ring, or if no other node
+// took over the rows of the slow one.
 TEST(SlowLargeRotation, A_slow_node_does_not_set_the_pace) {
   GridJob job;
   const double healthy = run_grid(job).seconds;

@@ -34,21 +34,20 @@ constexpr ApiLevel kLevels[] = {ApiLevel::copying, ApiLevel::zero_copy};
 // For the negative controls, the program imitates a faulty engine.
 enum class Defect { none, loses_a_push, pushes_twice, reads_an_old_copy };
 
-enum class Violation { own_pushes_differ, read_went_back, push_not_counted_once };
+enum class Violation { own_pushes_differ, read_went_backwards, push_not_counted_once };
 
 // The oracle, which all workers share. Only one of them runs at a time.
 class Ledger {
  public:
   void pushed(uint32_t worker, uint32_t row) { ++pushes_[row][worker]; }
 
-  // at_rest: the read follows a collective operation.
-  void read(uint32_t reader, uint32_t row, const float* cells, bool at_rest = false) {
+  void read(uint32_t reader, uint32_t row, const float* cells, bool after_collective = false) {
     for (uint32_t writer = 0; writer < kWorkers; ++writer) {
       const float cell = cells[writer], pushes = pushes_[row][writer];
       float& last_seen = last_seen_[reader][row][writer];
       if (writer == reader && cell != pushes) violations.insert(Violation::own_pushes_differ);
-      if (cell < last_seen) violations.insert(Violation::read_went_back);
-      if (at_rest ? cell != pushes : cell > pushes) {
+      if (cell < last_seen) violations.insert(Violation::read_went_backwards);
+      if (after_collective ? cell != pushes : cell > pushes) {
         violations.insert(Violation::push_not_counted_once);
       }
       last_seen = cell;
@@ -95,7 +94,8 @@ class Pusher {
 
  private:
   // Row 0 is used in every step, so it is worth copying. The second row is from a group that the
-  // worker keeps for a block, so it is worth moving. The third may be on its way anywhere.
+  // worker uses for a whole block, so it is worth moving. The third is any row, which may be
+  // migrating between other nodes.
   std::array<uint32_t, 3> rows_of_step(uint32_t step) const {
     const uint64_t group = mix(seed_, id_, step / kStepsPerBlock) % kGroups;
     Random random(mix(seed_, id_, mix(step)));
@@ -136,15 +136,15 @@ class Pusher {
       return std::array{Key{conditions_.key(rows[0])}, Key{conditions_.key(rows[1])},
                         Key{conditions_.key(rows[2])}};
     };
-    const auto numbers = rows_of_step(step_);
+    const auto row_numbers = rows_of_step(step_);
     const auto keys = keys_of(step_);
     parameters.prefetch(table_.id(), keys_of(step_ + 2), 2, 3);
     std::array<float*, 3> rows;
     parameters.rows(table_.id(), keys, Access::write, rows);
     for (size_t i = 0; i < keys.size(); ++i) {
       const LatchGuard guard(parameters.latches(table_.id()), rows[i]);
-      read(numbers[i], rows[i]);
-      rows[i][id_] += push(numbers[i]);
+      read(row_numbers[i], rows[i]);
+      rows[i][id_] += push(row_numbers[i]);
     }
     parameters.step(1);
     ++step_;
@@ -160,9 +160,10 @@ class Pusher {
   uint32_t step_ = 0;
 };
 
-// With even seeds a step is shorter than a round trip, and with odd ones much longer.
-Ledger ledger_of(const std::string& scheme, const std::string& placement, ApiLevel level,
-                 uint64_t seed, const TableConditions& conditions, Defect defect = Defect::none) {
+// With an even seed a step is shorter than a round trip. With an odd seed it is much longer.
+Ledger run_and_record(const std::string& scheme, const std::string& placement, ApiLevel level,
+                      uint64_t seed, const TableConditions& conditions,
+                      Defect defect = Defect::none) {
   Config config{.nodes = kNodes,
                 .workers = kWorkersPerNode,
                 .scheme = scheme,
@@ -185,7 +186,7 @@ Ledger ledger_of(const std::string& scheme, const std::string& placement, ApiLev
   return ledger;
 }
 
-TEST(Placements, Reads_show_own_pushes_and_never_go_back_and_each_push_counts_once) {
+TEST(Placements, Reads_contain_own_pushes_and_are_monotonic_and_each_push_counts_once) {
   for (const uint64_t seed : seeds(2, 8)) {
     uint64_t job = 0;
     for (const std::string placement : {"static", "relocate", "replicate", "nups", "intent"}) {
@@ -194,7 +195,7 @@ TEST(Placements, Reads_show_own_pushes_and_never_go_back_and_each_push_counts_on
           const auto conditions = TableConditions::random(mix(seed, ++job));
           SCOPED_TRACE(fmt::format("{}, {}, level {}, {}\n{}", scheme, placement,
                                    static_cast<int>(level), conditions.describe(), replay(seed)));
-          const Ledger ledger = ledger_of(scheme, placement, level, seed, conditions);
+          const Ledger ledger = run_and_record(scheme, placement, level, seed, conditions);
           EXPECT_EQ(ledger.violations, std::set<Violation>{});
           // Otherwise the job would not test the placement.
           EXPECT_EQ(ledger.moved_rows > 0, placement != "static" && placement != "replicate");
@@ -209,11 +210,11 @@ TEST(Placements, A_push_that_is_lost_or_doubled_and_a_read_of_an_old_copy_are_ca
   const std::set miscounted{Violation::own_pushes_differ, Violation::push_not_counted_once};
   for (const ApiLevel level : kLevels) {
     const auto with = [&](Defect defect) {
-      return ledger_of("ssp(2)", "intent", level, 1, {}, defect).violations;
+      return run_and_record("ssp(2)", "intent", level, 1, {}, defect).violations;
     };
     EXPECT_EQ(with(Defect::loses_a_push), miscounted);
     EXPECT_EQ(with(Defect::pushes_twice), miscounted);
-    EXPECT_EQ(with(Defect::reads_an_old_copy), std::set{Violation::read_went_back});
+    EXPECT_EQ(with(Defect::reads_an_old_copy), std::set{Violation::read_went_backwards});
   }
 }
 

@@ -1,6 +1,7 @@
 // The oracle of the protocol that collects a run's record (record/state_machine.h). Nodes fail one
 // after another, the leader most often, and no file is written. In the end the last leader must
-// know every process that has ever trained, with nearly all that this process had recorded itself.
+// have a record of every process that has ever trained, which must contain nearly everything that
+// the process had recorded itself.
 #include <fmt/core.h>
 #include <gtest/gtest.h>
 
@@ -25,26 +26,29 @@ void count_for_ten_seconds(Run& run) {
   }
 }
 
-// Returns what is wrong with the collected record, or nothing.
-std::string check(const std::vector<record::ProcessRecord>& truth,
-                  const record::RunRecord& collected, size_t failures) {
-  for (const record::ProcessRecord& own : truth) {
+// Returns what is wrong with the collected record, or an empty string if it is correct.
+std::string find_violation(const std::vector<record::ProcessRecord>& own_records,
+                           const record::RunRecord& collected, size_t failures) {
+  for (const record::ProcessRecord& own : own_records) {
     const auto found = std::ranges::find_if(collected.processes, [&](const auto& process) {
       return process.node == own.node && process.began == own.began;
     });
     const std::string name = fmt::format("the process of node {} from {} s", own.node, own.began);
     if (found == collected.processes.end()) return name + " is missing";
-    const double unsent = own.ended - found->ended;
-    if (unsent > 1.05) return fmt::format("{} lacks its last {} s", name, unsent);
+    const double unsent_seconds = own.ended - found->ended;
+    if (unsent_seconds > 1.05) return fmt::format("{} lacks its last {} s", name, unsent_seconds);
     const double seconds = found->total().total_seconds();
     if (std::abs(seconds - (found->ended - found->began)) > 0.02) return name + " has gaps";
-    const double lacking = own.total().examples - found->total().examples;
-    if (std::abs(lacking) > 1000 * unsent + 60) return name + " has other examples";
+    const double missing_examples = own.total().examples - found->total().examples;
+    if (std::abs(missing_examples) > 1000 * unsent_seconds + 60)
+      return name + " has other examples";
   }
-  if (collected.processes.size() != truth.size()) return "a process is there twice";
-  const auto noted = std::ranges::count(collected.incidents(), record::Incident::Kind::failed,
-                                        &record::Incident::kind);
-  return static_cast<size_t>(noted) == failures ? "" : fmt::format("{} failures are noted", noted);
+  if (collected.processes.size() != own_records.size()) return "a process is there twice";
+  const auto recorded_failures = std::ranges::count(
+      collected.incidents(), record::Incident::Kind::failed, &record::Incident::kind);
+  return static_cast<size_t>(recorded_failures) == failures
+             ? ""
+             : fmt::format("{} failures are noted", recorded_failures);
 }
 
 std::string trial(uint64_t seed, RecordSabotage sabotage) {
@@ -90,18 +94,18 @@ std::string trial(uint64_t seed, RecordSabotage sabotage) {
   const uint64_t leader = world->membership_in_store().members[0].instance;
   world.reset();
 
-  std::vector<record::ProcessRecord> truth;
+  std::vector<record::ProcessRecord> own_records;
   record::RunRecord collected;
   uint64_t instance = 0;
   for (SimulatedNode& process : processes) {
     record::NodeRecorder& recorder = *process.node().recorder();
-    truth.push_back(recorder.own_process());
+    own_records.push_back(recorder.own_process());
     if (++instance == leader) collected.processes = recorder.processes();
   }
-  return check(truth, collected, failures);
+  return find_violation(own_records, collected, failures);
 }
 
-TEST(RecordSurvival, The_last_leader_knows_every_process) {
+TEST(RecordSurvival, The_last_leader_has_a_record_of_every_process) {
   for (const uint64_t seed : seeds(10, 100)) {
     EXPECT_EQ(trial(seed, RecordSabotage::none), "") << "seed " << seed;
   }

@@ -1,11 +1,11 @@
 // What the averaging schemes promise, checked through the public API at both of its levels.
 //
 // In the first epoch every step adds random numbers to the worker's replica, and the test keeps
-// their sum. In the second epoch the steps change nothing, so the replicas must come together. If
+// their sum. In the second epoch the steps change nothing, so the replicas must converge. If
 // averaging keeps the sum over all replicas, they meet at that sum divided by the number of
-// workers, which is also what the end of each epoch must show. Each check also runs with links that
-// are delayed or cut and with nodes that freeze. tests/averaging checks what a program cannot see,
-// such as the weights of a round and the messages.
+// workers, and every replica must also have that value after each epoch. Each check also runs with
+// links that are delayed or cut and with nodes that freeze. tests/averaging checks what a program
+// cannot see, such as the weights of a round and the messages.
 #include <fmt/core.h>
 #include <gtest/gtest.h>
 
@@ -26,7 +26,7 @@ namespace hemiola {
 namespace {
 
 constexpr uint32_t kWorkers = 4, kValues = 8, kStepsPerBlock = 4;
-constexpr uint32_t kBlocks[] = {20, 200};  // in the two epochs
+constexpr uint32_t kBlocks[] = {20, 200};  // in the first and the second epoch
 // Small enough that "merge" never clips the sum of the changes.
 constexpr double kLargestChange = 0.01;
 // A single change that is lost or doubled moves the mean by far more than this.
@@ -98,7 +98,8 @@ struct Observations {
     return error;
   }
 
-  // Whether all workers began a step with the same bits whenever `period` divides its number.
+  // Whether all workers began with the same bits in every step whose number is a multiple of
+  // `period`.
   bool agree_every(uint32_t period) const {
     return std::ranges::all_of(by_step, [&](const auto& step) {
       return step.first % period != 0 || are_equal(step.second);
@@ -192,12 +193,12 @@ void expect_mean_after_each_epoch(const Observations& seen) {
   }
 }
 
-void expect_near(const Values& found, const Values& wanted) {
-  for (uint32_t i = 0; i < kValues; ++i) EXPECT_NEAR(found[i], wanted[i], kTolerance);
+void expect_near(const Values& found, const Values& expected) {
+  for (uint32_t i = 0; i < kValues; ++i) EXPECT_NEAR(found[i], expected[i], kTolerance);
 }
 
 // "outer" is missing because its momentum changes the sum on purpose.
-TEST(Replicas, Averaging_keeps_the_sum_and_all_come_to_the_mean) {
+TEST(Replicas, Averaging_keeps_the_sum_and_all_replicas_converge_to_the_mean) {
   for (Job job : jobs_of({"allreduce", "local(4)", "groups(2, 2)", "groups(4, 2)", "gossip",
                           "gossip(2)", "pushsum", "consensus", "backup_workers"},
                          seeds(2, 8))) {
@@ -221,7 +222,7 @@ TEST(Replicas, Schemes_on_a_graph_keep_the_sum_on_any_graph_and_with_any_codec) 
     SCOPED_TRACE(job.text());
     const Observations seen = observe(job);
     expect_mean_after_each_epoch(seen);
-    // Under a lossy codec the replicas come together more slowly.
+    // Under a lossy codec the replicas converge more slowly.
     EXPECT_LT(seen.error_of(seen.in_last_step), kLargestChange / 4);
   }
 }
@@ -239,7 +240,8 @@ TEST(Replicas, After_lost_connections_all_workers_still_agree) {
   }
 }
 
-// This plan adds the changes, which travel as 16-bit floats.
+// The program's merge rule sums the changes instead of averaging them. They are sent as 16-bit
+// floats, so the tolerance is larger.
 TEST(Replicas, Under_merge_each_change_reaches_each_node_once) {
   for (const Job& job : jobs_of({"merge"}, seeds(2, 8))) {
     SCOPED_TRACE(job.text());
@@ -251,7 +253,7 @@ TEST(Replicas, Under_merge_each_change_reaches_each_node_once) {
   }
 }
 
-TEST(Replicas, After_a_round_of_all_workers_they_are_the_same_bits_with_any_codec) {
+TEST(Replicas, Replicas_are_bit_identical_after_a_round_of_all_workers_with_any_codec) {
   const std::pair<const char*, uint32_t> schemes[] = {
       {"allreduce", 1}, {"local(4)", 4}, {"outer(2)", 2}};
   for (const auto& [scheme, period] : schemes) {
@@ -272,23 +274,23 @@ TEST(Replicas, The_same_seed_gives_the_same_bits) {
 }
 
 // sync.strict gives each worker fixed blocks, so nothing but the protocol could depend on timing.
-TEST(Replicas, Where_all_wait_the_result_does_not_depend_on_faults_or_speeds) {
+TEST(Replicas, The_result_of_a_strict_synchronous_scheme_does_not_depend_on_faults_or_speeds) {
   for (Job job : jobs_of({"allreduce", "local(4)", "outer(2)"}, seeds(1, 4))) {
     job.descends = true;
     job = job.with("sync.strict=true");
-    Job calm = job;
-    calm.faults = false, calm.slowest_speed = 1;
-    EXPECT_EQ(observe(job).after_epoch[1], observe(calm).after_epoch[1]) << job.text();
+    Job fault_free = job;
+    fault_free.faults = false, fault_free.slowest_speed = 1;
+    EXPECT_EQ(observe(job).after_epoch[1], observe(fault_free).after_epoch[1]) << job.text();
   }
 }
 
 TEST(Replicas, Schemes_that_take_the_exact_mean_descend_along_the_mean_gradient) {
-  Values wanted{};
+  Values expected{};
   for (uint32_t step = 0; step < 4; ++step) {
     for (uint32_t i = 0; i < kValues; ++i) {
       float change = 0;
-      for (uint32_t w = 0; w < kWorkers; ++w) change += descent(w, i, wanted[i]);
-      wanted[i] += change / kWorkers;
+      for (uint32_t w = 0; w < kWorkers; ++w) change += descent(w, i, expected[i]);
+      expected[i] += change / kWorkers;
     }
   }
   const std::pair<const char*, std::vector<std::string>> schemes[] = {
@@ -301,25 +303,27 @@ TEST(Replicas, Schemes_that_take_the_exact_mean_descend_along_the_mean_gradient)
       job.descends = true, job.settings = settings;
       SCOPED_TRACE(job.text());
       const Observations seen = observe(job);
-      for (const Values& values : seen.by_step.at(4)) expect_near(values, wanted);
+      for (const Values& values : seen.by_step.at(4)) expect_near(values, expected);
     }
   }
 }
 
 TEST(Replicas, One_worker_descends_as_if_nothing_were_averaged) {
-  Values wanted{};
+  Values expected{};
   for (uint32_t step = 0; step < kBlocks[0] * kStepsPerBlock; ++step) {
-    for (uint32_t i = 0; i < kValues; ++i) wanted[i] += descent(0, i, wanted[i]);
+    for (uint32_t i = 0; i < kValues; ++i) expected[i] += descent(0, i, expected[i]);
   }
   for (Job job : jobs_of(kAllSchemes, seeds(1, 1))) {
-    if (job.scheme.starts_with("outer") || job.scheme == "merge") continue;  // they change steps
+    // These schemes modify the updates.
+    if (job.scheme.starts_with("outer") || job.scheme == "merge") continue;
     job.descends = true, job.nodes = 1;
     SCOPED_TRACE(job.text());
-    expect_near(observe(job).after_epoch[0].at(0), wanted);
+    expect_near(observe(job).after_epoch[0].at(0), expected);
   }
 }
 
-// The steps of the worker that is eight times as slow as the others. An equal share would be 20.
+// Returns the number of first-epoch steps of a worker that is eight times as slow as the others. An
+// equal share would be 20.
 uint32_t steps_of_straggler(Job job) {
   job.slowest_speed = 0.125;
   return observe(job).steps[job.seed % kWorkers];
@@ -332,13 +336,13 @@ TEST(Replicas, Asynchronous_schemes_leave_less_work_to_a_straggler) {
 }
 
 // The negative controls.
-TEST(Replicas, Schemes_that_promise_less_are_caught) {
+TEST(Replicas, The_checks_fail_for_schemes_with_weaker_guarantees) {
   for (const ApiLevel level : kLevels) {
     const Observations with_momentum = observe({"outer(2)", level});
     EXPECT_TRUE(Observations::are_equal(with_momentum.after_epoch[1]));
     EXPECT_GT(with_momentum.error_of(with_momentum.after_epoch[1]), kTolerance);
-    const Observations seldom = observe({"local(1000)", level});
-    EXPECT_FALSE(seldom.agree_every(4));
+    const Observations rarely_averaged = observe({"local(1000)", level});
+    EXPECT_FALSE(rarely_averaged.agree_every(4));
     const Observations averaged = observe({"gossip", level});
     EXPECT_FALSE(averaged.agree_every(1));
     EXPECT_GT(averaged.error_of(averaged.after_epoch[0], 1), kLargestChange / 10);

@@ -47,7 +47,7 @@ Config config_of(const Trial& trial, const Job& job, const std::string& folder) 
 
 // Runs the job once, from its newest checkpoint if there is one. Returns false if the power was cut
 // before it had finished, and throws after any other failure.
-bool live(const Trial& trial, const std::string& folder) {
+bool run_attempt(const Trial& trial, const std::string& folder) {
   const Job job = job_of(trial);
   const LoadedTask loaded = load_task(job, in_order);
   try {
@@ -82,11 +82,11 @@ std::vector<float> state_of(const Trial& trial, const std::string& folder) {
   return all;
 }
 
-TEST(ResumeMerging, AdaGrads_sums_of_before_count_once_and_not_once_for_each_node) {
+TEST(ResumeMerging, Restored_AdaGrad_sums_count_once_and_not_once_for_each_node) {
   const TempFolder folder;
   const auto sums = [&](const std::string& name, uint32_t epochs) {
     const Trial trial{{"sync.strict=false", "sync.scheme=merge", "cluster.nodes=4"}, epochs};
-    EXPECT_TRUE(live(trial, folder.path(name)));
+    EXPECT_TRUE(run_attempt(trial, folder.path(name)));
     const CheckpointReader reader(
         *newest_good(folder.path(name) + "/checkpoints", [](const std::string&) {}));
     std::vector<float> row(5);
@@ -103,26 +103,26 @@ TEST(ResumeMerging, AdaGrads_sums_of_before_count_once_and_not_once_for_each_nod
 
 class Resume : public testing::TestWithParam<std::vector<std::string>> {};
 
-TEST_P(Resume, Whenever_all_nodes_end_the_job_comes_to_the_same_bits) {
+TEST_P(Resume, The_result_is_bit_identical_after_power_cuts_at_random_times) {
   const TempFolder folder;
-  Trial calm{.settings = GetParam()};
-  ASSERT_TRUE(live(calm, folder.path("calm")));
-  const auto wanted = state_of(calm, folder.path("calm"));
-  uint32_t all_lives = 0;
+  Trial fault_free{.settings = GetParam()};
+  ASSERT_TRUE(run_attempt(fault_free, folder.path("calm")));
+  const auto expected = state_of(fault_free, folder.path("calm"));
+  uint32_t total_attempts = 0;
   for (uint64_t seed = 1; seed <= 12; ++seed) {
-    const std::string place = folder.path("run" + std::to_string(seed));
-    Random chance(seed);
-    uint32_t lives = 0;
-    Trial trial = calm;
+    const std::string run_path = folder.path("run" + std::to_string(seed));
+    Random random(seed);
+    uint32_t attempts = 0;
+    Trial trial = fault_free;
     do {
-      ASSERT_LT(++lives, 40U);
-      trial.jitter = chance.uniform(0.9e-3, 1.1e-3);
-      trial.power_cut_at = chance.uniform(0.02, 0.22);
-    } while (!live(trial, place));
-    EXPECT_EQ(state_of(trial, place), wanted) << seed << ", after " << lives << " lives";
-    all_lives += lives;
+      ASSERT_LT(++attempts, 40U);
+      trial.jitter = random.uniform(0.9e-3, 1.1e-3);
+      trial.power_cut_at = random.uniform(0.02, 0.22);
+    } while (!run_attempt(trial, run_path));
+    EXPECT_EQ(state_of(trial, run_path), expected) << seed << ", after " << attempts << " attempts";
+    total_attempts += attempts;
   }
-  EXPECT_GT(all_lives, 2 * 12U);
+  EXPECT_GT(total_attempts, 2 * 12U);
 }
 
 INSTANTIATE_TEST_SUITE_P(
@@ -137,9 +137,10 @@ INSTANTIATE_TEST_SUITE_P(
                                              "sync.compress=quantise(4)"},
                     std::vector<std::string>{"sync.scheme=outer(7)", "cluster.nodes=3"}));
 
-// 4 nodes, then 3, then 6. Training is the same except for the order of additions. At this rate the
-// order changes the loss of an epoch by less than the bound below.
-TEST(Resuming, A_job_goes_on_with_fewer_and_with_more_nodes) {
+// The job runs on 4 nodes, then on 3, then on 6. Training is the same except for the order of
+// additions. At this learning rate the order changes the loss of an epoch by less than the bound
+// below.
+TEST(Resuming, A_job_resumes_with_fewer_and_with_more_nodes) {
   for (const char* scheme : {"bsp", "essp(2)", "allreduce", "gossip", "pushsum"}) {
     const TempFolder folder;
     Trial trial{{std::string("sync.scheme=") + scheme, "sync.strict=false",
@@ -148,7 +149,7 @@ TEST(Resuming, A_job_goes_on_with_fewer_and_with_more_nodes) {
     for (const uint32_t nodes : {4U, 3U, 6U}) {
       trial.settings.push_back("cluster.nodes=" + std::to_string(nodes));
       trial.epochs = epochs += 3;
-      ASSERT_TRUE(live(trial, folder.path("run"))) << scheme << " " << nodes;
+      ASSERT_TRUE(run_attempt(trial, folder.path("run"))) << scheme << " " << nodes;
       const auto state = state_of(trial, folder.path("run"));
       EXPECT_FALSE(state.empty());
     }
@@ -164,11 +165,11 @@ TEST(Resuming, A_job_goes_on_with_fewer_and_with_more_nodes) {
   }
 }
 
-TEST(Resuming, A_node_that_goes_on_from_elsewhere_ends_the_job_with_that_reason) {
+TEST(Resuming, Nodes_that_start_from_different_epochs_fail_the_job_with_that_reason) {
   const TempFolder folder;
   Trial trial{{"sync.scheme=bsp", "cluster.nodes=3"}};
   trial.epochs = 2;
-  ASSERT_TRUE(live(trial, folder.path("run")));
+  ASSERT_TRUE(run_attempt(trial, folder.path("run")));
   trial.epochs = 4;
   const Job job = job_of(trial);
   const LoadedTask loaded = load_task(job, in_order);

@@ -27,15 +27,16 @@ struct Learner {
 
 enum class Sharing { tables, averages, merges };
 
-// Cells that cannot hold on so few examples, and how much worse they may be.
-struct Exception {
+// Combinations that cannot meet the default tolerance with so few examples. `worse` is how much
+// worse than on one node their metric may be.
+struct WiderTolerance {
   std::string model;
-  Sharing how;
+  Sharing sharing_mode;
   uint32_t nodes;
   double worse;
   const char* reason;
 };
-const Exception kExceptions[] = {
+const WiderTolerance kWiderTolerances[] = {
     {"mf", Sharing::averages, 16, 0.1, "each replica sees a sixteenth of an item's ratings"},
     {"linear", Sharing::averages, 16, 0.03,
      "each replica sees a sixteenth of a feature's examples"},
@@ -55,13 +56,13 @@ const Exception kExceptions[] = {
 class SameLearning : public testing::TestWithParam<std::string> {
  protected:
   std::vector<Learner> learners() {
-    const auto [pictures, labels] = test::images(6000, 1);
-    const auto [few, few_labels] = test::images(1500, 2);
+    const auto [train_images, labels] = test::images(6000, 1);
+    const auto [test_images, test_labels] = test::images(1500, 2);
     const auto [facts, questions] = test::graph(400, 10, 4);
-    const std::string train = folder_.write("train-images-idx3-ubyte", pictures);
-    const std::string test = folder_.write("t10k-images-idx3-ubyte", few);
+    const std::string train = folder_.write("train-images-idx3-ubyte", train_images);
+    const std::string test = folder_.write("t10k-images-idx3-ubyte", test_images);
     folder_.write("train-labels-idx1-ubyte", labels);
-    folder_.write("t10k-labels-idx1-ubyte", few_labels);
+    folder_.write("t10k-labels-idx1-ubyte", test_labels);
     return {
         {"mf",
          "rmse",
@@ -93,21 +94,21 @@ class SameLearning : public testing::TestWithParam<std::string> {
     };
   }
 
-  static Sharing how() {
+  static Sharing sharing_mode() {
     const auto average = parse_scheme(GetParam()).average;
     if (!average) return Sharing::tables;
     return average->merges() ? Sharing::merges : Sharing::averages;
   }
   static bool averages() { return parse_scheme(GetParam()).average.has_value(); }
 
-  double alone(const Learner& learner) {
-    static std::map<std::string, double> known;  // dense models have momentum under some schemes
-    double& found = known[learner.name + (averages() ? "*" : "")];
+  double single_node_quality(const Learner& learner) {
+    static std::map<std::string, double> cache;  // dense models have momentum under some schemes
+    double& found = cache[learner.name + (averages() ? "*" : "")];
     if (found == 0) found = quality(learner, 1);
     return found;
   }
 
-  // The mean of some seeds.
+  // Returns the learner's metric on `nodes` nodes, averaged over the seeds.
   double quality(const Learner& learner, uint32_t nodes) {
     double sum = 0, runs = 0;
     for (const uint64_t seed : seeds(1, 3)) {
@@ -130,29 +131,33 @@ class SameLearning : public testing::TestWithParam<std::string> {
   test::TempFolder folder_;
 };
 
-TEST_P(SameLearning, More_nodes_do_not_change_what_is_learnt) {
+TEST_P(SameLearning, More_nodes_do_not_make_the_model_worse) {
   for (const Learner& learner : learners()) {
     for (const uint32_t nodes : {4, 16}) {
       double allowed = 0.01;
-      for (const Exception& e : kExceptions) {
-        const bool here = e.model == learner.name && e.how == how() && e.nodes == nodes;
-        if (here) allowed = e.worse;
+      for (const WiderTolerance& e : kWiderTolerances) {
+        const bool applies =
+            e.model == learner.name && e.sharing_mode == sharing_mode() && e.nodes == nodes;
+        if (applies) allowed = e.worse;
       }
-      if (seeds(1, 3).size() < 3) allowed += 0.01;  // one seed alone says less
-      const double one = alone(learner), there = quality(learner, nodes);
-      const double change = (there - one) / (learner.name == "dense" ? 1 : one);
+      if (seeds(1, 3).size() < 3) allowed += 0.01;  // fewer seeds give a noisier mean
+      const double on_one_node = single_node_quality(learner),
+                   on_many_nodes = quality(learner, nodes);
+      const double change =
+          (on_many_nodes - on_one_node) / (learner.name == "dense" ? 1 : on_one_node);
       const double worse = learner.higher_is_better ? -change : change;
       EXPECT_LT(worse, allowed) << learner.name << " on " << nodes << " nodes";
       std::printf("%-9s %-9s %2u nodes  %.4f, one %.4f  %+.1f %%\n", GetParam().c_str(),
-                  learner.name.c_str(), nodes, there, one, 100 * change);
+                  learner.name.c_str(), nodes, on_many_nodes, on_one_node, 100 * change);
     }
   }
 }
 
 class SameRegression : public SameLearning {};
 
-// Ten columns say the same, as a city and its zip code do, and the noise is small.
-TEST_P(SameRegression, Merges_do_not_swing_whatever_the_unit_of_the_labels) {
+// The ten features of an example carry the same information, as a city and its zip code do, and the
+// noise is small.
+TEST_P(SameRegression, Merging_is_stable_with_redundant_features_at_any_scale_of_labels) {
   for (const double unit : {1e-3, 1e5}) {
     Random random(1);
     std::string lines;
@@ -168,8 +173,9 @@ TEST_P(SameRegression, Merges_do_not_swing_whatever_the_unit_of_the_labels) {
                           false,
                           {"data.kind=libsvm", "data.train=" + file, "data.hold_out=0.1",
                            "model.loss=squared", "train.epochs=8"}};
-    const double one = quality(learner, 1);
-    for (const uint32_t nodes : {4, 16}) EXPECT_LT(quality(learner, nodes), 1.03 * one) << nodes;
+    const double on_one_node = quality(learner, 1);
+    for (const uint32_t nodes : {4, 16})
+      EXPECT_LT(quality(learner, nodes), 1.03 * on_one_node) << nodes;
   }
 }
 

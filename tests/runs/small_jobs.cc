@@ -9,7 +9,7 @@
 namespace hemiola::test {
 namespace {
 
-std::string number(uint32_t n) {
+std::string big_endian_bytes(uint32_t n) {
   std::string bytes;
   for (int shift = 24; shift >= 0; shift -= 8) bytes += static_cast<char>(n >> shift);
   return bytes;
@@ -68,12 +68,13 @@ std::string text(uint32_t lines, uint32_t topics) {
 std::pair<std::string, std::string> images(uint32_t count, uint64_t seed) {
   constexpr uint32_t kClasses = 10, kPatterns = 3, kPixels = 64;
   std::array<std::array<uint64_t, kPixels>, kClasses * kPatterns> patterns;
-  Random shapes(7), random(seed);
+  Random pattern_random(7), random(seed);
   for (auto& pattern : patterns) {
-    for (uint64_t& pixel : pattern) pixel = shapes.below(90);
+    for (uint64_t& pixel : pattern) pixel = pattern_random.below(90);
   }
-  std::string images = number(0x803) + number(count) + number(8) + number(8);
-  std::string labels = number(0x801) + number(count);
+  std::string images =
+      big_endian_bytes(0x803) + big_endian_bytes(count) + big_endian_bytes(8) + big_endian_bytes(8);
+  std::string labels = big_endian_bytes(0x801) + big_endian_bytes(count);
   for (uint32_t i = 0; i < count; ++i) {
     const auto label = random.below(kClasses);
     const auto& pattern = patterns[label * kPatterns + random.below(kPatterns)];

@@ -22,7 +22,7 @@ constexpr size_t kDim = 5, kRows = 200, kBatch = 24;
 constexpr RowOptimizer kOptimizers[] = {
     {}, sgd(0.1F, 0.01F), adagrad(0.1F, 0.01F), rowwise_adagrad(0.1F, 0.01F), adam(0.05F, 0.01F)};
 
-std::vector<float> pulled(const Table& table, const std::vector<int64_t>& keys) {
+std::vector<float> pull_values(const Table& table, const std::vector<int64_t>& keys) {
   const Pulled rows = table.pull(keys);
   std::vector<float> values;
   for (size_t i = 0; i < rows.size(); ++i)
@@ -30,8 +30,8 @@ std::vector<float> pulled(const Table& table, const std::vector<int64_t>& keys) 
   return values;
 }
 
-// One worker draws rows towards targets while the others wait. Each update depends on the values
-// that the worker has read, so a read that lacks one of its pushes changes the result.
+// One worker moves rows towards target values while the others wait. Each update depends on the
+// values that the worker has read, so a read that lacks one of its pushes changes the result.
 struct Fitting {
   static constexpr int kStepsInEpoch = 10;
 
@@ -56,23 +56,24 @@ struct Fitting {
     }
     return values;
   }
-  // The rate is set in the second epoch only, so a process that resumes later must restore it.
+  // The learning rate is set only in the second epoch, so a process that resumes later must restore
+  // it.
   float rate(int epoch) const { return optimizer.learning_rate * (epoch > 0 ? 0.5F : 1); }
 
   void operator()(Run& run) {
     const Table table = run.table(
         "t", {.rows = sparse ? 0 : kRows, .dim = kDim, .init = normal(1), .optimizer = optimizer});
     for (const int epoch : run.epochs(epochs)) {
-      if (epoch == 0) run.once([&] { initial = pulled(table, all_keys()); });
+      if (epoch == 0) run.once([&] { initial = pull_values(table, all_keys()); });
       if (epoch == 1 && !optimizer.adds()) table.set_learning_rate(rate(epoch));
       run.once([&] {
         for (int step = epoch * kStepsInEpoch; step < (epoch + 1) * kStepsInEpoch; ++step) {
           if (prefetches) table.prefetch(batch(step + 2), 2);
-          table.push(batch(step), updates(pulled(table, batch(step))));
+          table.push(batch(step), updates(pull_values(table, batch(step))));
           run.step();
         }
       });
-      run.once([&] { result = pulled(table, all_keys()); });
+      run.once([&] { result = pull_values(table, all_keys()); });
     }
   }
 
@@ -98,10 +99,12 @@ struct Fitting {
       const std::vector<float> pushed = updates(read(keys));
       std::map<int64_t, std::array<float, kDim>> sums;
       for (size_t i = 0; i < pushed.size(); ++i) sums[keys[i / kDim]][i % kDim] += pushed[i];
-      const OptimizerStep now = optimizer_step(optimizer, rate(step / kStepsInEpoch), step + 1);
+      const OptimizerStep this_step =
+          optimizer_step(optimizer, rate(step / kStepsInEpoch), step + 1);
       for (const auto& [k, sum] : sums) {
         for (size_t c = 0; c < kDim && optimizer.adds(); ++c) rows[k][c] += sum[c];
-        if (!optimizer.adds()) apply_gradient(optimizer, now, rows[k].data(), sum.data(), kDim);
+        if (!optimizer.adds())
+          apply_gradient(optimizer, this_step, rows[k].data(), sum.data(), kDim);
       }
     }
     return read(all_keys());
@@ -139,29 +142,29 @@ void for_each_fitting(const std::function<void(Fitting&)>& test) {
   }
 }
 
-TEST(RowOptimizers, One_worker_gets_the_same_bits_on_any_number_of_nodes) {
+TEST(RowOptimizers, Training_by_one_worker_is_bit_identical_on_any_number_of_nodes) {
   for_each_fitting([](Fitting& fitting) {
-    const std::vector<float> alone = fitting.train(silent({.scheme = "ssp(3)"}));
-    EXPECT_LT(largest_difference(alone, fitting.expected()), 1e-5);
+    const std::vector<float> single_node = fitting.train(silent({.scheme = "ssp(3)"}));
+    EXPECT_LT(largest_difference(single_node, fitting.expected()), 1e-5);
     for (const int nodes : {2, 3, 4}) {
       Config config = silent({.nodes = nodes, .scheme = "ssp(3)"});
       if (nodes == 3) config.settings = {"sync.cache_mb=0"};
-      EXPECT_EQ(largest_difference(fitting.train(config), alone), 0) << nodes << " nodes";
+      EXPECT_EQ(largest_difference(fitting.train(config), single_node), 0) << nodes << " nodes";
     }
   });
 }
 
 TEST(RowOptimizers, One_worker_learns_the_same_under_every_placement) {
   for_each_fitting([](Fitting& fitting) {
-    const std::vector<float> alone = fitting.train(silent());
+    const std::vector<float> single_node = fitting.train(silent());
     for (const std::string placement : {"relocate", "replicate", "nups(8)", "intent"}) {
       const Config config = silent({.nodes = 3, .settings = {"sync.placement=" + placement}});
-      EXPECT_LT(largest_difference(fitting.train(config), alone), 1e-4) << placement;
+      EXPECT_LT(largest_difference(fitting.train(config), single_node), 1e-4) << placement;
     }
   });
 }
 
-TEST(RowOptimizers, A_resumed_run_continues_with_the_state_the_rate_and_the_count_of_pushes) {
+TEST(RowOptimizers, A_resumed_run_restores_the_optimizer_state_learning_rate_and_push_count) {
   const test::TempFolder folder;
   Fitting fitting{adam(0.05F, 0.01F)};
   const std::vector<float> uninterrupted = fitting.train(silent());
@@ -196,31 +199,31 @@ TEST(RowOptimizers, A_strict_run_with_Adam_resumes_exactly_if_workers_push_unequ
 
 TEST(SparseTables, Initial_values_depend_only_on_the_seed_and_the_key) {
   constexpr int64_t kHighBit = std::numeric_limits<int64_t>::min();
-  const auto initial = [](Config config, uint64_t rows, const std::vector<int64_t>& first,
+  const auto initial = [](Config config, uint64_t rows, const std::vector<int64_t>& pulled_before,
                           int64_t key) {
     std::vector<float> values;
     simulate(silent(config), [&](hemiola::Run& run) {
       const Table table = run.table("t", {.rows = rows, .dim = kDim, .init = normal(1)});
       run.once([&] {
-        table.pull(first);
+        table.pull(pulled_before);
         const Pulled unsigned_key = table.pull({static_cast<uint64_t>(key)});
-        values = pulled(table, {key});
+        values = pull_values(table, {key});
         EXPECT_TRUE(std::ranges::equal(unsigned_key[0], values));
       });
     });
     return values;
   };
-  std::set<std::vector<float>> different;
+  std::set<std::vector<float>> distinct_values;
   for (const int64_t key : {int64_t{0}, int64_t{-1}, int64_t{1} << 32, kHighBit, ~kHighBit}) {
-    const std::vector<float> alone = initial({}, 0, {}, key);
-    EXPECT_EQ(initial({.nodes = 3, .workers = 2}, 0, {5, -7, 11}, key), alone) << key;
-    different.insert({alone, initial({.seed = 2}, 0, {}, key)});
+    const std::vector<float> single_node = initial({}, 0, {}, key);
+    EXPECT_EQ(initial({.nodes = 3, .workers = 2}, 0, {5, -7, 11}, key), single_node) << key;
+    distinct_values.insert({single_node, initial({.seed = 2}, 0, {}, key)});
   }
-  EXPECT_EQ(different.size(), 10U);
+  EXPECT_EQ(distinct_values.size(), 10U);
   EXPECT_EQ(initial({}, 10, {}, 3), initial({}, 0, {}, 3));
 }
 
-TEST(SparseTables, Each_row_is_counted_once_and_listed_to_one_worker) {
+TEST(SparseTables, Each_row_is_counted_once_and_is_in_the_owned_keys_of_one_worker) {
   for (const bool sparse : {true, false}) {
     const std::vector<int64_t> keys = Fitting{.sparse = sparse}.all_keys();
     std::multiset<int64_t> listed;
@@ -231,7 +234,7 @@ TEST(SparseTables, Each_row_is_counted_once_and_listed_to_one_worker) {
       EXPECT_EQ(run.count_rows(table), kRows);
       const std::vector<int64_t> own = run.owned_keys(table);
       listed.insert(own.begin(), own.end());
-      EXPECT_EQ(pulled(table, own), std::vector<float>(own.size(), 6));
+      EXPECT_EQ(pull_values(table, own), std::vector<float>(own.size(), 6));
     });
     EXPECT_EQ(listed, std::multiset(keys.begin(), keys.end()));
   }
@@ -244,8 +247,8 @@ TEST(SparseTables, Edits_and_exact_pushes_work_as_in_dense_tables) {
       edited.edit({-5})[0][0] += 1;
       exact.push({-static_cast<int64_t>(block[0] % 2)}, {1});
     }
-    EXPECT_EQ(pulled(edited, {-5, 5}), std::vector<float>({100, 0}));
-    EXPECT_EQ(pulled(exact, {-1, 0, 1}), std::vector<float>({50, 50, 0}));
+    EXPECT_EQ(pull_values(edited, {-5, 5}), std::vector<float>({100, 0}));
+    EXPECT_EQ(pull_values(exact, {-1, 0, 1}), std::vector<float>({50, 50, 0}));
   });
 }
 
@@ -254,7 +257,7 @@ void expect_refusal(const Config& config, const std::function<void(Run&)>& work,
   expect_error(code, [&] { simulate(silent(config), work); });
 }
 
-TEST(SparseTables, Impossible_declarations_are_refused) {
+TEST(SparseTables, Invalid_declarations_are_rejected) {
   const TableShape optimized{.rows = 4, .optimizer = sgd(0.1F)};
   for (const TableShape& shape : {TableShape{}, optimized}) {
     for (const char* scheme : {"local(8)", "allreduce", "rotate"}) {
@@ -280,7 +283,7 @@ TEST(SparseTables, Impossible_declarations_are_refused) {
   });
 }
 
-TEST(SparseTables, Impossible_calls_are_refused) {
+TEST(SparseTables, Invalid_calls_are_rejected) {
   const auto table = [](hemiola::Run& run) { return run.table("t", {.optimizer = adagrad(1)}); };
   expect_refusal({}, [&](auto& run) { table(run).values(); });
   expect_refusal({}, [&](auto& run) { table(run).edit({1}); });
@@ -299,7 +302,7 @@ TEST(SparseTables, Impossible_calls_are_refused) {
   });
 }
 
-// The scheme with which a linear model of 2 MB has finished on four nodes.
+// Trains a linear model of 2 MB on four nodes, and returns the scheme that the run has used.
 std::string scheme_of_run(const std::string& memory_mb, const std::string& scheme = "auto") {
   const Job job =
       make_job({"model.kind=linear", "data.features=250000", "data.examples=2000", "train.epochs=1",
@@ -309,7 +312,7 @@ std::string scheme_of_run(const std::string& memory_mb, const std::string& schem
   return ModelReader(folder.path("run")).manifest().settings.at("sync.scheme");
 }
 
-TEST(AutomaticScheme, Takes_tables_when_replicas_do_not_fit_into_a_node) {
+TEST(AutomaticScheme, Chooses_distributed_tables_when_a_replica_does_not_fit_into_a_node) {
   EXPECT_EQ(scheme_of_run("16"), "merge");
   EXPECT_EQ(scheme_of_run("6"), "essp(3)");
   EXPECT_THROW(scheme_of_run("6", "merge"), Error);

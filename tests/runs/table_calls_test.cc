@@ -30,8 +30,9 @@ uint64_t rows_after_reading(const Config& config, Pulled (Table::*read)(const Ke
   return rows;
 }
 
-// The long rows make the pull take several parts. Half of the keys have never been pushed to.
-TEST(PullInto, Gives_every_key_its_row_wherever_that_is) {
+// The rows are so long that the pull is split into several parts. Half of the keys have never been
+// pushed to.
+TEST(PullInto, Returns_the_same_rows_as_pull_for_local_and_remote_keys) {
   for (const Config& config : {silent({.nodes = 1}), silent({.nodes = 2, .scheme = "bsp"}),
                                silent({.nodes = 2, .scheme = "allreduce"})}) {
     simulate(config, [&](hemiola::Run& run) {
@@ -63,7 +64,7 @@ TEST(Lookup, Creates_no_row) {
 
 // Each worker counts its steps in a column of its own, so a read shows whose steps it contains.
 // Look-ups alternate with pulls and prefetches, whose subscriptions and leases they must respect.
-TEST(Lookup, Is_as_fresh_as_a_pull_and_contains_the_own_pushes_in_each_of_several_tables) {
+TEST(Lookup, Is_as_fresh_as_a_pull_and_contains_the_readers_pushes_in_each_of_several_tables) {
   for_each_table_config([](const Config& config) {
     constexpr int kSteps = 20;
     const int bound = config.scheme == "bsp" ? 0 : config.scheme.ends_with("(2)") ? 2 : kSteps;
@@ -73,11 +74,12 @@ TEST(Lookup, Is_as_fresh_as_a_pull_and_contains_the_own_pushes_in_each_of_severa
       const std::vector<int64_t> keys = scattered_keys(0, kKeys);
       std::vector<float> ones(kKeys * workers);
       for (size_t i = 0; i < kKeys; ++i) ones[i * workers + own] = 1;
-      const auto expect_steps = [&](const std::vector<Pulled>& tables, int mine, int others) {
+      const auto expect_steps = [&](const std::vector<Pulled>& tables, int own_steps,
+                                    int min_steps) {
         for (const Pulled& rows : tables) {
           for (size_t i = 0; i < kKeys; ++i) {
-            EXPECT_EQ(rows[i][own], mine);
-            EXPECT_GE(std::ranges::min(rows[i]), others);
+            EXPECT_EQ(rows[i][own], own_steps);
+            EXPECT_GE(std::ranges::min(rows[i]), min_steps);
           }
         }
       };
@@ -110,8 +112,9 @@ TEST(Lookup, Sees_later_pushes_of_others_without_a_staleness_bound) {
   });
 }
 
-// The messages of a job in which each step prefetches, pulls and pushes rows of so many tables.
-double messages_with(Config config, size_t table_count, bool together) {
+// Returns the number of messages of a job in which each step prefetches, pulls and pushes rows of
+// `table_count` tables.
+double count_messages(Config config, size_t table_count, bool in_one_call) {
   const test::TempFolder folder;
   config = runtime::in_folder(folder, config);
   config.simulation.checkpoints = config.saves_model = false;
@@ -124,16 +127,16 @@ double messages_with(Config config, size_t table_count, bool together) {
       return scattered_keys(((step * 8 + run.id()) * 2 + part) * kKeys, kKeys);
     };
     for (uint64_t step = 0; step < 50; ++step) {
-      for (size_t first = 0; first < table_count; first += together ? table_count : 1) {
-        std::vector<TableKeys> later, unannounced;
+      for (size_t first = 0; first < table_count; first += in_one_call ? table_count : 1) {
+        std::vector<TableKeys> prefetched, not_prefetched;
         std::vector<TableUpdates> updates;
-        for (const Table& table : std::span(tables).subspan(first, together ? table_count : 1)) {
-          later.push_back({table, keys_at(step + 1, 0)});
-          unannounced.push_back({table, keys_at(step, 1)});
+        for (const Table& table : std::span(tables).subspan(first, in_one_call ? table_count : 1)) {
+          prefetched.push_back({table, keys_at(step + 1, 0)});
+          not_prefetched.push_back({table, keys_at(step, 1)});
           updates.push_back({table, keys_at(step, 0), gradients});
         }
-        run.prefetch(later);
-        run.pull(unannounced);
+        run.prefetch(prefetched);
+        run.pull(not_prefetched);
         run.push(updates);
       }
       run.step();
@@ -148,13 +151,14 @@ TEST(SeveralTables, The_messages_of_a_step_do_not_grow_with_the_number_of_tables
   for (const char* scheme : {"bsp", "ssp(3)", "essp(3)", "async"}) {
     SCOPED_TRACE(scheme);
     const Config config{.nodes = 3, .scheme = scheme};
-    const double of_one = messages_with(config, 1, true);
-    EXPECT_LT(messages_with(config, 8, true), 1.1 * of_one);
-    EXPECT_GT(messages_with(config, 8, false), 3 * of_one) << "the control: one call per table";
+    const double with_one_table = count_messages(config, 1, true);
+    EXPECT_LT(count_messages(config, 8, true), 1.1 * with_one_table);
+    EXPECT_GT(count_messages(config, 8, false), 3 * with_one_table)
+        << "the control: one call per table";
   }
 }
 
-TEST(SeveralTables, Work_under_the_schemes_that_have_no_sparse_tables_and_with_exact_tables) {
+TEST(SeveralTables, Calls_work_under_allreduce_rotate_and_strict_bsp_and_with_exact_tables) {
   for (const std::string scheme : {"allreduce", "rotate", "bsp strict", "ssp(1)"}) {
     SCOPED_TRACE(scheme);
     simulate(silent({.nodes = 2, .scheme = scheme}), [&](hemiola::Run& run) {

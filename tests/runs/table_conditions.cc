@@ -69,8 +69,9 @@ void simulate_with_faults(const Config& config, const TableConditions& condition
 
 }  // namespace
 
-// A lost connection may remove a node with its last pushes, and it restarts the clocks. Oracles
-// that count every push by its step cannot judge such a job.
+// The conditions never include lost connections, because those may remove a node together with its
+// last pushes, and they restart the clocks. Oracles that count every push by its step cannot check
+// such a job.
 TableConditions TableConditions::random(uint64_t seed) {
   Random random(seed);
   return {.tiny_cache = random.chance(1.0 / 3),

@@ -33,10 +33,11 @@ std::map<int64_t, float> saved_rows(const test::TempFolder& folder) {
   return rows;
 }
 
-// One worker prefetches, pulls and pushes recurring keys, and compares every read with a count of
-// its own. It expects that the push with the number `expected_admission` is the first that counts.
-bool reads_are_right(const Config& config, const TableShape& shape, int expected_admission) {
-  bool right = true;
+// One worker prefetches, pulls and pushes recurring keys, and compares every read with its own
+// count of the pushes. It expects that push number `expected_admission` to a key is the first one
+// that is applied.
+bool reads_are_correct(const Config& config, const TableShape& shape, int expected_admission) {
+  bool correct = true;
   simulate(config, [&](hemiola::Run& run) {
     const Table table = run.table("t", shape);
     const auto batch = [](uint64_t step) {
@@ -52,7 +53,7 @@ bool reads_are_right(const Config& config, const TableShape& shape, int expected
       for (size_t i = 0; i < keys.size(); ++i) {
         const auto applied =
             static_cast<float>(std::max(0, pushes[keys[i]] - expected_admission + 1));
-        right = right && rows[i][0] == (shape.optimizer.adds() ? applied : -applied);
+        correct = correct && rows[i][0] == (shape.optimizer.adds() ? applied : -applied);
       }
     };
     for (uint64_t step = 0; step < 25; ++step) {
@@ -66,33 +67,34 @@ bool reads_are_right(const Config& config, const TableShape& shape, int expected
       run.step();
     }
     const auto admitted = std::ranges::count_if(
-        pushes, [&](auto& of_key) { return of_key.second >= expected_admission; });
+        pushes, [&](auto& entry) { return entry.second >= expected_admission; });
     const uint64_t rows = run.count_rows(table);
-    right = right && rows == static_cast<uint64_t>(admitted);
+    correct = correct && rows == static_cast<uint64_t>(admitted);
     check(scattered_keys(0, 150));
   });
-  return right;
+  return correct;
 }
 
-TEST(Admission, A_worker_reads_exactly_its_pushes_from_the_admitting_one_on) {
+TEST(Admission, A_worker_reads_all_its_pushes_except_those_dropped_before_admission) {
   for_each_table_config([](const Config& config) {
-    EXPECT_TRUE(reads_are_right(config, {.admit_after = 3}, 3));
-    EXPECT_TRUE(reads_are_right(config, {.dim = 1, .optimizer = sgd(1), .admit_after = 2}, 2));
+    EXPECT_TRUE(reads_are_correct(config, {.admit_after = 3}, 3));
+    EXPECT_TRUE(reads_are_correct(config, {.dim = 1, .optimizer = sgd(1), .admit_after = 2}, 2));
   });
-  EXPECT_TRUE(reads_are_right(silent({.nodes = 3, .settings = {"sync.compress=bf16"}}),
-                              {.admit_after = 3}, 3));
-  EXPECT_FALSE(reads_are_right(silent({.nodes = 3}), {.admit_after = 2}, 3)) << "the control";
+  EXPECT_TRUE(reads_are_correct(silent({.nodes = 3, .settings = {"sync.compress=bf16"}}),
+                                {.admit_after = 3}, 3));
+  EXPECT_FALSE(reads_are_correct(silent({.nodes = 3}), {.admit_after = 2}, 3)) << "the control";
 }
 
 TEST(Admission, The_pushes_of_all_workers_count_and_a_repeated_key_counts_once) {
   simulate(silent({.nodes = 3, .workers = 2}), [](hemiola::Run& run) {
     const Table table = run.table("t", {.admit_after = 6});
-    const std::vector<int64_t> of_all = scattered_keys(0, 50), of_five = scattered_keys(50, 50);
-    table.push(of_all, ones(of_all));
-    if (run.id() > 0) table.push(of_five, ones(of_five));
+    const std::vector<int64_t> pushed_by_all = scattered_keys(0, 50),
+                               pushed_by_five = scattered_keys(50, 50);
+    table.push(pushed_by_all, ones(pushed_by_all));
+    if (run.id() > 0) table.push(pushed_by_five, ones(pushed_by_five));
     if (run.id() == 0) table.push(std::vector<int64_t>(10, 7), std::vector<float>(10, 1));
-    EXPECT_EQ(run.count_rows(table), of_all.size());
-    EXPECT_EQ(column_of(table.pull(of_all)), ones(of_all));
+    EXPECT_EQ(run.count_rows(table), pushed_by_all.size());
+    EXPECT_EQ(column_of(table.pull(pushed_by_all)), ones(pushed_by_all));
   });
 }
 
@@ -159,8 +161,9 @@ struct Stream {
   static constexpr int kSteps = 4;
   static constexpr uint64_t kKeys = 300;
 
-  // Group 0 is always in use. Each other group comes in one epoch, and returns after a pause that
-  // it survives or, if its number is even, after one that it does not.
+  // The groups of keys that are pushed to in `epoch`. Group 0 is always in use. Every other group
+  // is used in two epochs. An odd group pauses for one epoch in between, so its rows survive. An
+  // even group pauses for two, so its rows expire.
   static std::vector<int> groups_in(int epoch) {
     std::vector<int> groups{0, epoch + 1};
     if (epoch >= 2 && (epoch - 1) % 2 == 1) groups.push_back(epoch - 1);
@@ -188,7 +191,7 @@ struct Stream {
           std::vector<float> updates = column_of(table.pull(keys_of(group)));
           const float wanted = live_groups_after(epoch).at(group);
           for (float& update : updates) {
-            is_right = is_right && (update == wanted - 1 || (has_faults && update == wanted));
+            is_correct = is_correct && (update == wanted - 1 || (has_faults && update == wanted));
             update = wanted - update;
           }
           table.push(keys_of(group), updates);
@@ -201,57 +204,60 @@ struct Stream {
       }
       if (before_check) before_check(run, epoch);
       const uint64_t rows = run.count_rows(table);
-      is_right = is_right && rows == live_groups_after(epoch).size() * kKeys;
-      // A process that catches up would read later values here.
-      has_faults ? run.once([&] { check(table, epoch); }) : check(table, epoch);
+      is_correct = is_correct && rows == live_groups_after(epoch).size() * kKeys;
+      // With faults this runs in once(), because a process that is catching up would read later
+      // values here.
+      has_faults ? run.once([&] { verify_values(table, epoch); }) : verify_values(table, epoch);
     }
   }
 
-  void check(const Table& table, int epoch) {
+  void verify_values(const Table& table, int epoch) {
     std::map<int, float> live = live_groups_after(epoch);
     for (int group = 0; group <= epoch + 1; ++group)
-      is_right =
-          is_right && column_of(table.pull(keys_of(group))) == std::vector(kKeys, live[group]);
+      is_correct =
+          is_correct && column_of(table.pull(keys_of(group))) == std::vector(kKeys, live[group]);
     checked_epochs = std::max(checked_epochs, epoch + 1);
   }
 
-  bool is_right_under(const Config& config) {
+  bool is_correct_under(const Config& config) {
     result = simulate(config, std::ref(*this));
-    return is_right && checked_epochs == epochs;
+    return is_correct && checked_epochs == epochs;
   }
 
   uint64_t expire_after = 2 * kSteps;
   int epochs = 7;
   bool has_faults = false;
   std::function<void(Run&, int epoch)> before_check = {};
-  bool is_right = true;
+  bool is_correct = true;
   int checked_epochs = 0;
   Result result = {};
 };
 
-TEST(Expiry, Exactly_the_rows_that_were_not_updated_go_and_their_keys_start_afresh) {
-  for_each_table_config([](const Config& config) { EXPECT_TRUE(Stream().is_right_under(config)); });
+TEST(Expiry, Exactly_the_rows_without_recent_updates_expire_and_return_to_initial_values) {
+  for_each_table_config(
+      [](const Config& config) { EXPECT_TRUE(Stream().is_correct_under(config)); });
   for (const uint64_t wrong : {0, Stream::kSteps, 2 * Stream::kSteps + 1}) {
-    EXPECT_FALSE(Stream{.expire_after = wrong}.is_right_under(silent({.nodes = 3})))
+    EXPECT_FALSE(Stream{.expire_after = wrong}.is_correct_under(silent({.nodes = 3})))
         << "the control";
   }
 }
 
 TEST(Expiry, A_resumed_run_removes_the_same_rows) {
   const test::TempFolder folder;
-  EXPECT_TRUE(Stream{.epochs = 3}.is_right_under(runtime::in_folder(folder, {.nodes = 2})));
-  EXPECT_TRUE(Stream{}.is_right_under(runtime::resuming(runtime::in_folder(folder, {.nodes = 3}))));
+  EXPECT_TRUE(Stream{.epochs = 3}.is_correct_under(runtime::in_folder(folder, {.nodes = 2})));
+  EXPECT_TRUE(
+      Stream{}.is_correct_under(runtime::resuming(runtime::in_folder(folder, {.nodes = 3}))));
   EXPECT_EQ(saved_rows(folder).size(), Stream::live_groups_after(6).size() * Stream::kKeys);
 }
 
-// A check takes far less time than the steps, so the faults are aimed at one. The first and the
-// last epoch have checks too.
-TEST(Expiry, Nodes_may_fail_and_join_at_any_moment_of_a_check) {
+// An expiry check takes far less time than the steps, so each fault is timed to hit a check. The
+// checks of the first and the last epoch are included.
+TEST(Expiry, The_right_rows_expire_when_nodes_fail_during_an_expiry_check_or_rejoin) {
   Config config = silent({.nodes = 4, .scheme = "ssp(1)"});
   config.simulation.ns_per_example = 1e7;
   std::map<int, double> check_times;
-  const auto note_time = [&](hemiola::Run& run, int epoch) { check_times[epoch] = run.now(); };
-  ASSERT_TRUE((Stream{.has_faults = true, .before_check = note_time}.is_right_under(config)));
+  const auto record_time = [&](hemiola::Run& run, int epoch) { check_times[epoch] = run.now(); };
+  ASSERT_TRUE((Stream{.has_faults = true, .before_check = record_time}.is_correct_under(config)));
   uint32_t nodes_lost = 0;
   for (uint64_t seed = 0; seed < 5 * runtime::seeds_each(); ++seed) {
     SCOPED_TRACE(seed);
@@ -265,7 +271,7 @@ TEST(Expiry, Nodes_may_fail_and_join_at_any_moment_of_a_check) {
       config.simulation.kills.push_back({(node + 2) % 4, at + random.uniform(0, 1e-4)});
     if (seed % 3 == 2) config.simulation.restarts = {{node, at + random.uniform(0.001, 0.1)}};
     Stream stream{.has_faults = true};
-    ASSERT_TRUE(stream.is_right_under(config));
+    ASSERT_TRUE(stream.is_correct_under(config));
     nodes_lost += stream.result.nodes_lost;
   }
   EXPECT_GT(nodes_lost, 4 * runtime::seeds_each());
@@ -273,12 +279,12 @@ TEST(Expiry, Nodes_may_fail_and_join_at_any_moment_of_a_check) {
 
 // Each block pushes to keys of its own and to some that stay in use. Blocks may be repeated, so
 // only lower bounds are known for the values.
-TEST(Expiry, An_endless_stream_of_blocks_keeps_the_table_small_and_the_live_rows) {
+TEST(Expiry, In_a_long_stream_of_blocks_the_table_stays_small_and_keeps_the_rows_in_use) {
   constexpr uint64_t kLoops = 12, kBlocks = 50, kNewKeys = 20;
   runtime::for_each_kill(
       {"ssp(2)", "async"}, runtime::seeds_each() / 2, 0.5, [&](const Config& config) {
         const bool zero_copy = config.seed % 2 == 0;
-        const std::vector<int64_t> lasting = scattered_keys(1 << 30, 100);
+        const std::vector<int64_t> long_lived = scattered_keys(1 << 30, 100);
         simulate(config, [&](hemiola::Run& run) {
           // A loop has at least 4 steps, because there are at most 16 workers.
           const Table table = run.table("t", {.admit_after = 2, .expire_after = 4});
@@ -287,7 +293,7 @@ TEST(Expiry, An_endless_stream_of_blocks_keeps_the_table_small_and_the_live_rows
               const std::vector<int64_t> keys =
                   scattered_keys((loop * kBlocks + block) * kNewKeys, kNewKeys);
               for (int push = 0; push < 3; ++push) table.push(keys, ones(keys));
-              table.push(lasting, ones(lasting));
+              table.push(long_lived, ones(long_lived));
               run.step(2);
             };
             if (zero_copy) {
@@ -297,9 +303,9 @@ TEST(Expiry, An_endless_stream_of_blocks_keeps_the_table_small_and_the_live_rows
               for (const Examples block : run.blocks(2 * kBlocks, 2)) train(block[0] / 2);
             }
           }
-          EXPECT_EQ(run.count_rows(table), lasting.size() + kBlocks * kNewKeys);
+          EXPECT_EQ(run.count_rows(table), long_lived.size() + kBlocks * kNewKeys);
           run.once([&] {
-            EXPECT_GE(std::ranges::min(column_of(table.pull(lasting))), kLoops * kBlocks - 2);
+            EXPECT_GE(std::ranges::min(column_of(table.pull(long_lived))), kLoops * kBlocks - 2);
           });
         });
       });
@@ -309,7 +315,7 @@ void expect_refusal(const Config& config, const std::function<void(Run&)>& work)
   expect_error(ErrorCode::invalid_input, [&] { simulate(silent(config), work); });
 }
 
-TEST(GrowthLimits, Impossible_declarations_and_calls_are_refused) {
+TEST(GrowthLimits, Invalid_declarations_and_calls_are_rejected) {
   const TableShape shapes[] = {{.admit_after = 0},
                                {.admit_after = 256},
                                {.rows = 4, .expire_after = 5},

@@ -1,4 +1,5 @@
-// Plants one cause after another in simulated jobs, and expects the report to name it first.
+// Each test of the verdict builds one bottleneck into a simulated job, and expects the report to
+// name it in its first finding. The other tests check the record and the report's file.
 #include <gtest/gtest.h>
 
 #include <filesystem>
@@ -18,11 +19,11 @@ using record::Bottleneck;
 // A job of four nodes. An example takes 1 ms unless a test changes that.
 struct Job {
   std::string scheme;
-  size_t examples_per_step = 10;  // in a micro-batch, if there are any
-  size_t values = 4096;           // of a dense model
+  size_t examples_per_step = 10;  // or per micro-batch, if the job has micro-batches
+  size_t values = 4096;           // the size of a dense model
   size_t keys_per_step = 16;
-  double hot_share = 0;        // of the accesses to a table, which go to row 7
-  uint64_t own_rows = 20'000;  // to which the other accesses of a worker go
+  double hot_share = 0;        // the share of the table accesses that go to row 7
+  uint64_t own_rows = 20'000;  // the number of rows that a worker's other accesses go to
   std::string placement = "static";
   Faults faults = {};
   Simulation simulation = {.ns_per_example = 1e6, .spread = 0.1};
@@ -105,7 +106,7 @@ void expect_verdict(const Job& job, Bottleneck cause, std::optional<uint32_t> no
 const std::vector<std::string> kSchemes = {"exact",          "diloco", "gossip", "groups",
                                            "backup_workers", "ssp(3)", "bsp",    "async"};
 
-TEST(Verdict, A_healthy_run_gets_no_accusation_and_its_times_add_up) {
+TEST(Verdict, A_healthy_run_has_no_bottleneck_and_its_times_add_up) {
   for (const std::string& scheme : kSchemes) {
     const Outcome outcome = outcome_of({scheme});
     EXPECT_EQ(outcome.first.cause, Bottleneck::none) << scheme << ": " << outcome.first.sentence;
@@ -128,8 +129,8 @@ TEST(Verdict, Names_a_slow_node) {
   }
 }
 
-// Its event loop is slow too, and so its messages take long, but that is not the link's fault.
-TEST(Verdict, Names_a_slow_node_among_steps_that_are_too_small) {
+// The node's event loop is slow too, so its messages take long, but the link must not be blamed.
+TEST(Verdict, Names_a_slow_node_even_if_the_steps_are_also_too_small) {
   Job job{"ssp(3)"};
   job.simulation = {.ns_per_example = 10'000, .speeds = {1, 1, 1, 0.1}};
   expect_verdict(job, Bottleneck::slow_node, 3);
@@ -147,13 +148,13 @@ TEST(Verdict, Names_no_node_if_all_stall) {
                  Bottleneck::stalls);
 }
 
-TEST(Verdict, Names_thin_links_and_long_ones) {
+TEST(Verdict, Names_a_slow_link_for_low_bandwidth_and_for_high_latency) {
   for (const std::string scheme : {"exact", "backup_workers", "ssp(3)", "bsp"}) {
-    Job thin{scheme}, distant{scheme};
-    thin.simulation.bytes_per_second = 2e5;
-    expect_verdict(thin, Bottleneck::slow_link);
-    distant.simulation.latency = 0.03;
-    expect_verdict(distant, Bottleneck::slow_link);
+    Job low_bandwidth{scheme}, high_latency{scheme};
+    low_bandwidth.simulation.bytes_per_second = 2e5;
+    expect_verdict(low_bandwidth, Bottleneck::slow_link);
+    high_latency.simulation.latency = 0.03;
+    expect_verdict(high_latency, Bottleneck::slow_link);
   }
 }
 
@@ -170,16 +171,19 @@ TEST(Verdict, Names_a_hot_row_unless_the_cache_hides_it) {
     job.simulation.ns_per_example = 2000;
     return outcome_of(job).first.sentence;
   };
-  const std::string named = "Row 7 of the table `users` was hot";
-  EXPECT_EQ(first_sentence({.scheme = "bsp", .hot_share = 0.9}).find(named), 0u);
-  // It is fetched only once for a batch, in which it occurs many times.
-  EXPECT_EQ(first_sentence({.scheme = "bsp", .keys_per_step = 100, .hot_share = 0.8}).find(named),
+  const std::string hot_row_sentence = "Row 7 of the table `users` was hot";
+  EXPECT_EQ(first_sentence({.scheme = "bsp", .hot_share = 0.9}).find(hot_row_sentence), 0u);
+  // Here the hot row occurs many times in a batch, but is fetched only once for it.
+  EXPECT_EQ(first_sentence({.scheme = "bsp", .keys_per_step = 100, .hot_share = 0.8})
+                .find(hot_row_sentence),
             0u);
   // Each worker has its own rows, which move to it, but all pull the hot row back and forth.
-  const Job moving{.scheme = "async", .hot_share = 0.2, .own_rows = 20, .placement = "relocate"};
-  EXPECT_EQ(first_sentence(moving).find(named), 0u) << first_sentence(moving);
-  // Here the copy of the hot row stays good, and the workers wait for the other rows.
-  EXPECT_EQ(first_sentence({.scheme = "async", .hot_share = 0.9}).find(named), std::string::npos);
+  const Job relocating{
+      .scheme = "async", .hot_share = 0.2, .own_rows = 20, .placement = "relocate"};
+  EXPECT_EQ(first_sentence(relocating).find(hot_row_sentence), 0u) << first_sentence(relocating);
+  // Here the cached copy of the hot row stays valid, and the workers wait for the other rows.
+  EXPECT_EQ(first_sentence({.scheme = "async", .hot_share = 0.9}).find(hot_row_sentence),
+            std::string::npos);
 }
 
 TEST(Verdict, Names_a_node_that_works_alone_between_the_steps) {
@@ -210,20 +214,21 @@ TEST(Record, Workers_wait_for_the_slow_node_and_for_no_other) {
     for (size_t node = 0; node < 3; ++node) {
       record::WorkerUsage total = record.processes[node].total();
       const double blocked = total[Activity::waiting] + total[Activity::communicating];
-      if (blocked < 0.3 * total.total_seconds()) continue;  // it has taken over the work
+      // A node that has taken over the slow node's work hardly waits.
+      if (blocked < 0.3 * total.total_seconds()) continue;
       EXPECT_GT(total.waited_for[3], 0.85 * blocked) << scheme << ", node " << node;
     }
   }
 }
 
-TEST(Record, A_failed_run_leaves_a_report_and_a_resumed_one_continues_it) {
+TEST(Record, A_resumed_run_continues_the_record_and_writes_a_report_even_if_it_fails) {
   const test::TempFolder folder;
   Job job{"ssp(3)"};
   Config config = config_of(job, folder);
   config.settings = {"checkpoint.every=1"};
   config.simulation.checkpoints = true;
   simulate(config, job);
-  const double first_length = record::read_record(config.folder).seconds();
+  const double first_run_seconds = record::read_record(config.folder).seconds();
 
   config.resume = "";
   const auto fails_later = [](hemiola::Run& run) {
@@ -239,11 +244,11 @@ TEST(Record, A_failed_run_leaves_a_report_and_a_resumed_one_continues_it) {
   const record::RunRecord record = record::read_record(config.folder);
   EXPECT_EQ(record.facts.state, record::RunFacts::State::failed);
   ASSERT_EQ(record.processes.size(), 8u);
-  EXPECT_GE(record.processes[1].began, first_length - 1e-3);
+  EXPECT_GE(record.processes[1].began, first_run_seconds - 1e-3);
   EXPECT_TRUE(std::filesystem::exists(config.folder + "/report.html"));
 }
 
-TEST(Record, A_users_own_report_is_kept) {
+TEST(Record, A_report_html_that_the_user_has_written_is_not_overwritten) {
   const test::TempFolder folder;
   const Job job{"async"};
   const Config config = config_of(job, folder);

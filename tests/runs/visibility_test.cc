@@ -31,7 +31,7 @@ enum class Style { own_clock, blocks, zero_copy };
 constexpr Style kStyles[] = {Style::own_clock, Style::blocks, Style::zero_copy};
 
 // All pushes and reads of a job. Steps are counted from the start of their epoch, because a
-// collective operation brings the clocks of all workers level.
+// collective operation sets the clocks of all workers to the same value.
 class AccessLog {
  public:
   struct Step {
@@ -39,30 +39,30 @@ class AccessLog {
   };
 
   void pushed(const Step& step, uint32_t row) { pushes_[row][step.worker].push_back(step); }
-  // at_rest: the read follows a collective operation.
-  void read(const Step& step, uint32_t row, const float* cells, bool at_rest = false) {
+  void read(const Step& step, uint32_t row, const float* cells, bool after_collective = false) {
     for (uint32_t writer = 0; writer < kWorkers; ++writer) {
-      reads_.push_back({step, row, writer, cells[writer], pushes_[row][writer].size(), at_rest});
+      reads_.push_back(
+          {step, row, writer, cells[writer], pushes_[row][writer].size(), after_collective});
     }
   }
 
-  // The first read that breaks the bound; empty if there is none. This is judged at the end,
-  // because a read that came too early has missed pushes that were not yet made at its time.
+  // Describes the first read that breaks the bound, or returns an empty string. Reads are checked
+  // only at the end, because a read that returned too early lacks pushes that were made after it.
   std::string violation(uint32_t bound) const {
     if (reads_.empty()) return "nothing was read";
     for (const Read& read : reads_) {
       const auto is_due = [&](const Step& push) {
         if (push.epoch != read.step.epoch) return push.epoch < read.step.epoch;
-        return read.at_rest || push.number + bound < read.step.number;
+        return read.after_collective || push.number + bound < read.step.number;
       };
-      const size_t least = read.writer == read.step.worker
-                               ? read.pushed
-                               : std::ranges::count_if(pushes_[read.row][read.writer], is_due);
-      if (read.value >= least && read.value <= read.pushed) continue;
+      const size_t min_pushes = read.writer == read.step.worker
+                                    ? read.pushed
+                                    : std::ranges::count_if(pushes_[read.row][read.writer], is_due);
+      if (read.value >= min_pushes && read.value <= read.pushed) continue;
       return fmt::format(
           "in step {} of epoch {} worker {} saw {} pushes of worker {} to row {}, not {} to {}",
           read.step.number, read.step.epoch, read.step.worker, read.value, read.writer, read.row,
-          least, read.pushed);
+          min_pushes, read.pushed);
     }
     return "";
   }
@@ -73,7 +73,7 @@ class AccessLog {
     uint32_t row = 0, writer = 0;
     float value = 0;
     size_t pushed = 0;  // by the writer to this row, at the time of the read
-    bool at_rest = false;
+    bool after_collective = false;
   };
 
   std::vector<Step> pushes_[kRows][kWorkers];  // by row and worker
@@ -89,14 +89,15 @@ class Counter {
         seed_(seed),
         conditions_(conditions),
         table_(run.table("cells", conditions.shape(kRows, kWorkers))),
-        now_{static_cast<uint32_t>(run.id())} {}
+        current_step_{static_cast<uint32_t>(run.id())} {}
 
   void count(Style style) {
     for (const int epoch : run_.epochs(kEpochs)) {
-      now_.epoch = epoch, now_.number = 0;
+      current_step_.epoch = epoch, current_step_.number = 0;
       take_steps(style);
       const std::vector<float> all = conditions_.values(table_, kRows);
-      for (uint32_t row = 0; row < kRows; ++row) log_.read(now_, row, &all[row * kWorkers], true);
+      for (uint32_t row = 0; row < kRows; ++row)
+        log_.read(current_step_, row, &all[row * kWorkers], true);
       run_.barrier();
     }
   }
@@ -120,25 +121,25 @@ class Counter {
 
   // Different rows for each step, so that some come from the cache and some do not.
   std::array<uint32_t, 3> rows_of_step(uint32_t number) const {
-    Random random(mix(seed_, now_.worker, mix(now_.epoch, number)));
+    Random random(mix(seed_, current_step_.worker, mix(current_step_.epoch, number)));
     std::array<uint32_t, 3> rows;
     for (uint32_t& row : rows) row = static_cast<uint32_t>(random.below(kRows));
     return rows;
   }
 
   void copying_step() {
-    const auto rows = rows_of_step(now_.number);
-    table_.prefetch(conditions_.keys(rows_of_step(now_.number + 1)));
+    const auto rows = rows_of_step(current_step_.number);
+    table_.prefetch(conditions_.keys(rows_of_step(current_step_.number + 1)));
     const Pulled pulled = table_.pull(conditions_.keys(rows));
-    for (size_t i = 0; i < rows.size(); ++i) log_.read(now_, rows[i], pulled[i].data());
+    for (size_t i = 0; i < rows.size(); ++i) log_.read(current_step_, rows[i], pulled[i].data());
     std::array<float, kWorkers> one{};
-    one[now_.worker] = 1;
+    one[current_step_.worker] = 1;
     for (const uint32_t row : rows) {
       table_.push({conditions_.key(row)}, one);
-      log_.pushed(now_, row);
+      log_.pushed(current_step_, row);
     }
     run_.step(1);
-    ++now_.number;
+    ++current_step_.number;
   }
 
   void zero_copy_step(Parameters& parameters) {
@@ -147,19 +148,19 @@ class Counter {
       return std::array{Key{conditions_.key(rows[0])}, Key{conditions_.key(rows[1])},
                         Key{conditions_.key(rows[2])}};
     };
-    const auto numbers = rows_of_step(now_.number);
-    const auto keys = keys_of(now_.number);
-    parameters.prefetch(table_.id(), keys_of(now_.number + 1), 1, 2);
+    const auto row_numbers = rows_of_step(current_step_.number);
+    const auto keys = keys_of(current_step_.number);
+    parameters.prefetch(table_.id(), keys_of(current_step_.number + 1), 1, 2);
     std::array<float*, 3> rows;
     parameters.rows(table_.id(), keys, Access::write, rows);
     for (size_t i = 0; i < keys.size(); ++i) {
       const LatchGuard guard(parameters.latches(table_.id()), rows[i]);
-      log_.read(now_, numbers[i], rows[i]);
-      rows[i][now_.worker] += 1;
-      log_.pushed(now_, numbers[i]);
+      log_.read(current_step_, row_numbers[i], rows[i]);
+      rows[i][current_step_.worker] += 1;
+      log_.pushed(current_step_, row_numbers[i]);
     }
     parameters.step(1);
-    ++now_.number;
+    ++current_step_.number;
   }
 
   Run& run_;
@@ -167,12 +168,13 @@ class Counter {
   const uint64_t seed_;
   const TableConditions conditions_;
   const Table table_;
-  AccessLog::Step now_;
+  AccessLog::Step current_step_;
 };
 
-// One node is five times as slow as the others, so these run ahead as far as they may.
-AccessLog accesses(const std::string& scheme, const std::string& placement, Style style,
-                   uint64_t seed, const TableConditions& conditions = {}) {
+// One node is five times as slow as the others, so the others run ahead as far as the scheme
+// allows.
+AccessLog run_and_log(const std::string& scheme, const std::string& placement, Style style,
+                      uint64_t seed, const TableConditions& conditions = {}) {
   Config config{.nodes = kNodes,
                 .workers = kWorkersPerNode,
                 .scheme = scheme,
@@ -202,7 +204,7 @@ TEST(Visibility, A_read_has_all_pushes_that_the_scheme_promises) {
       for (const char* placement : {"static", "relocate", "replicate", "nups", "intent"}) {
         for (const Style style : kStyles) {
           const auto conditions = TableConditions::random(mix(seed, ++job));
-          EXPECT_EQ(accesses(scheme, placement, style, seed, conditions).violation(bound), "")
+          EXPECT_EQ(run_and_log(scheme, placement, style, seed, conditions).violation(bound), "")
               << scheme << ", " << placement << ", style " << static_cast<int>(style) << ", "
               << conditions.describe() << "\n"
               << replay(seed);
@@ -213,11 +215,11 @@ TEST(Visibility, A_read_has_all_pushes_that_the_scheme_promises) {
 }
 
 // The negative control: the oracle notices a bound that is too large by just one step.
-TEST(Visibility, A_scheme_that_promises_less_is_caught) {
+TEST(Visibility, A_scheme_with_a_larger_staleness_bound_is_caught) {
   for (const Style style : kStyles) {
-    EXPECT_NE(accesses("async", "static", style, 1).violation(3), "");
-    EXPECT_NE(accesses("ssp(3)", "static", style, 1).violation(2), "");
-    EXPECT_NE(accesses("essp(1)", "replicate", style, 1).violation(0), "");
+    EXPECT_NE(run_and_log("async", "static", style, 1).violation(3), "");
+    EXPECT_NE(run_and_log("ssp(3)", "static", style, 1).violation(2), "");
+    EXPECT_NE(run_and_log("essp(1)", "replicate", style, 1).violation(0), "");
   }
 }
 

@@ -1,4 +1,5 @@
-// Exact steps through the public API: checkpoints, repairs, speed in simulated time, and mistakes.
+// Exact steps through the public API: checkpoints, the repair of a model that differs on one node,
+// speed in simulated time, and mistakes in the user program.
 #include <gtest/gtest.h>
 
 #include <cmath>
@@ -41,7 +42,7 @@ Job run_job(const Config& config, const Training& training) {
       config, [&](hemiola::Run& run, Observations& seen) { train_exactly(run, training, seen); });
 }
 
-void expect_same_as_alone(const Job& job, const Training& training) {
+void expect_same_as_one_worker(const Job& job, const Training& training) {
   const Observations expected = train_alone(training);
   EXPECT_EQ(job.error, std::nullopt);
   for (const Observations& seen : job.seen) {
@@ -74,21 +75,21 @@ TEST_F(ExactCheckpoints, A_job_that_is_stopped_again_and_again_resumes_on_any_nu
         Training{.after_step = [&](hemiola::Run&, uint64_t, float&) { stop.request_stop(); }});
     if (!stopped.error) {
       EXPECT_GE(attempt, 3);
-      return expect_same_as_alone(stopped, {});
+      return expect_same_as_one_worker(stopped, {});
     }
     ASSERT_EQ(stopped.error, ErrorCode::interrupted);
   }
   FAIL() << "the job makes no progress";
 }
 
-TEST_F(ExactCheckpoints, A_checkpoint_that_the_program_asks_for_in_a_step_resumes_there) {
+TEST_F(ExactCheckpoints, A_job_resumes_in_mid_epoch_from_a_checkpoint_requested_in_a_step) {
   Training failing{.checkpoints_in_epoch = true};
   failing.after_step = [](hemiola::Run&, uint64_t steps, float&) {
     if (steps == 10) throw Error("the end of this run", ErrorCode::job_failed);
   };
   ASSERT_EQ(run_job(job(3, false), failing).error, ErrorCode::job_failed);
   const Job resumed = run_job(job(2, true), Training{.checkpoints_in_epoch = true});
-  expect_same_as_alone(resumed, {});
+  expect_same_as_one_worker(resumed, {});
   EXPECT_EQ(resumed.seen.front().hashes.count("step 6"), 0u);
   EXPECT_EQ(resumed.seen.front().hashes.count("step 8"), 1u);
 }
@@ -96,7 +97,7 @@ TEST_F(ExactCheckpoints, A_checkpoint_that_the_program_asks_for_in_a_step_resume
 TEST_F(ExactCheckpoints, A_finished_job_continues_with_more_epochs) {
   ASSERT_EQ(run_job(job(2, false), Training{.epochs = 2}).error, std::nullopt);
   const Job resumed = run_job(job(3, true), Training{.epochs = 4});
-  expect_same_as_alone(resumed, {.epochs = 4});
+  expect_same_as_one_worker(resumed, {.epochs = 4});
   EXPECT_EQ(resumed.seen.front().hashes.count("step 9"), 0u);
 }
 
@@ -106,7 +107,7 @@ TEST_F(ExactCheckpoints, A_checkpoint_of_a_model_with_other_frozen_parameters_is
             ErrorCode::incompatible);
 }
 
-TEST_F(ExactCheckpoints, After_a_loop_that_had_stopped_early_a_resumed_job_has_the_trained_model) {
+TEST_F(ExactCheckpoints, A_resumed_job_has_the_trained_model_after_a_loop_that_stopped_early) {
   const Training training{.stops_early_in_epoch = 1};
   const float trained = run_job(job(2, false), training).seen.front().weight_after_loop;
   ASSERT_NE(trained, 0);
@@ -124,7 +125,7 @@ TEST_F(ExactCheckpoints, A_checkpoint_keeps_no_restart_points_of_earlier_epochs)
   }
 }
 
-TEST_F(ExactCheckpoints, Checkpoints_by_time_are_written_between_the_steps_of_an_epoch) {
+TEST_F(ExactCheckpoints, Periodic_checkpoints_are_written_between_the_steps_of_an_epoch) {
   Training training{.epochs = 1, .steps_per_epoch = 200};
   training.after_step = [](hemiola::Run&, uint64_t steps, float&) {
     if (steps == 190) throw Error("the end of this run", ErrorCode::job_failed);
@@ -132,19 +133,20 @@ TEST_F(ExactCheckpoints, Checkpoints_by_time_are_written_between_the_steps_of_an
   ASSERT_EQ(run_job(job(2, false, "1 s"), training).error, ErrorCode::job_failed);
   training.after_step = {};
   const Job resumed = run_job(job(1, true), training);
-  expect_same_as_alone(resumed, training);
+  expect_same_as_one_worker(resumed, training);
   EXPECT_EQ(resumed.seen.front().hashes.count("step 10"), 0u);
 }
 
 TEST(ExactSteps, A_node_that_rounds_differently_gets_the_model_of_the_majority) {
-  // The difference arises just before a comparison, so no micro-batch is computed with it.
+  // The difference arises just before the nodes compare their models, so no micro-batch is computed
+  // with it.
   const Training drifting{.after_step = [](hemiola::Run& run, uint64_t steps, float& weight) {
     if (run.id() == 0 && steps == 8) weight = std::nextafter(weight, 100.0F);
   }};
   Job job = run_job(quiet_job(3), drifting);
   EXPECT_NE(first_difference(job.seen.front(), train_alone({})), "");
   job.seen.front().hashes.erase("step 7");
-  expect_same_as_alone(job, {});
+  expect_same_as_one_worker(job, {});
 }
 
 TEST(ExactSteps, Sums_of_floats_are_equal_on_all_nodes) {
@@ -174,7 +176,7 @@ void count_steps(ExactSteps& exact, float& value, uint64_t steps, float limit = 
   }
 }
 
-TEST_F(ExactCheckpoints, More_loops_in_a_resumed_run_void_what_had_followed_the_last_one) {
+TEST_F(ExactCheckpoints, A_resumed_run_with_more_loops_repeats_the_once_call_after_the_loops) {
   for (const int loops : {1, 3}) {
     float saved = 0;
     simulate(job(2, loops > 1), [&](hemiola::Run& run) {
@@ -188,7 +190,7 @@ TEST_F(ExactCheckpoints, More_loops_in_a_resumed_run_void_what_had_followed_the_
   }
 }
 
-TEST_F(ExactCheckpoints, A_resumed_run_takes_no_step_that_the_finished_one_had_decided_against) {
+TEST_F(ExactCheckpoints, A_resumed_run_fails_instead_of_taking_steps_that_the_first_run_skipped) {
   const auto work = [](hemiola::Run& run, Observations&) {
     float value = 0;
     ExactSteps exact = declare_value(run, value);
@@ -201,7 +203,7 @@ TEST_F(ExactCheckpoints, A_resumed_run_takes_no_step_that_the_finished_one_had_d
   EXPECT_EQ(run_job(job(1, true), work).error, ErrorCode::incompatible);
 }
 
-TEST_F(ExactCheckpoints, More_epochs_are_refused_if_steps_had_followed_them) {
+TEST_F(ExactCheckpoints, Resuming_with_more_epochs_fails_if_steps_followed_the_loop_of_epochs) {
   for (const int epochs : {1, 2}) {
     const Job done = run_job(job(1, epochs > 1), [&](hemiola::Run& run, Observations&) {
       float value = 0;
@@ -214,7 +216,7 @@ TEST_F(ExactCheckpoints, More_epochs_are_refused_if_steps_had_followed_them) {
   }
 }
 
-TEST(ExactSteps, Two_loops_that_take_turns_are_refused) {
+TEST(ExactSteps, Two_interleaved_loops_of_steps_are_rejected) {
   const Job job = run_job(quiet_job(1), [](hemiola::Run& run, Observations&) {
     float value = 0;
     ExactSteps exact = declare_value(run, value);
@@ -256,10 +258,10 @@ TEST(ExactSteps, Nodes_of_unequal_speed_deliver_most_of_their_summed_throughput)
 
 TEST(ExactSteps, A_stall_shorter_than_a_step_costs_little_more_than_the_time_of_its_node) {
   Config config = quiet_job(4);
-  const double calm = seconds_of_steps(config, 100, 32);
+  const double without_stalls = seconds_of_steps(config, 100, 32);
   config.faults = {.stall_chance = 0.01, .stall_seconds = 0.06};
   // The stalls take 6 % of the nodes' time. If a step had to wait for each, they would cost more.
-  EXPECT_LT(seconds_of_steps(config, 100, 32) / calm, 1.15);
+  EXPECT_LT(seconds_of_steps(config, 100, 32) / without_stalls, 1.15);
 }
 
 TEST(ExactSteps, A_kill_costs_less_than_one_step) {
@@ -267,12 +269,12 @@ TEST(ExactSteps, A_kill_costs_less_than_one_step) {
   for (const uint32_t node : {0, 2}) {
     Config config = quiet_job(4);
     config.simulation.kills = {{node, 0.1}};
-    // The three others would have needed this long without the node.
+    // Without the killed node, the three others would have needed 2 * step.
     EXPECT_LT(seconds_of_steps(config, 2, 48), 2 * step + step / 2) << node;
   }
 }
 
-TEST(ExactSteps, Nodes_with_different_initial_values_start_from_those_of_the_first) {
+TEST(ExactSteps, Nodes_with_different_initial_values_start_from_those_of_the_first_node) {
   simulate(quiet_job(3), [](hemiola::Run& run) {
     float value = run.id() == 0 ? 7 : 8;
     declare_value(run, value);
@@ -301,16 +303,17 @@ TEST(ExactSteps, Mistakes_of_the_program_end_the_job_instead_of_hanging) {
   enum Mistake { kFewerSteps, kOtherCount, kBreak, kNoContribution, kOperationInside, kWrongSize };
   for (int mistake = kFewerSteps; mistake <= kWrongSize; ++mistake) {
     const Job job = run_job(quiet_job(2), [&](hemiola::Run& run, Observations&) {
-      const auto makes = [&](Mistake which) { return mistake == which && run.id() == 1; };
+      const auto makes_mistake = [&](Mistake which) { return mistake == which && run.id() == 1; };
       std::vector<float> values(2);
       ExactSteps exact = declare_value(run, values[0]);
-      for ([[maybe_unused]] const uint64_t step : exact.steps(makes(kFewerSteps) ? 2 : 3)) {
-        for ([[maybe_unused]] const uint32_t i : exact.micro_batches(makes(kOtherCount) ? 5 : 4)) {
-          if (makes(kBreak)) break;
-          if (makes(kNoContribution)) continue;
-          if (makes(kOperationInside)) run.barrier();
+      for ([[maybe_unused]] const uint64_t step : exact.steps(makes_mistake(kFewerSteps) ? 2 : 3)) {
+        for ([[maybe_unused]] const uint32_t i :
+             exact.micro_batches(makes_mistake(kOtherCount) ? 5 : 4)) {
+          if (makes_mistake(kBreak)) break;
+          if (makes_mistake(kNoContribution)) continue;
+          if (makes_mistake(kOperationInside)) run.barrier();
           exact.contribute(
-              {.tensors = {{values.data(), makes(kWrongSize) ? 2u : 1u}}, .examples = 1});
+              {.tensors = {{values.data(), makes_mistake(kWrongSize) ? 2u : 1u}}, .examples = 1});
         }
       }
       run.finish();

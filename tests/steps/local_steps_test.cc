@@ -1,5 +1,5 @@
-// Local steps without failures, through the public API: who trains what, how long that takes, and
-// checkpoints. step_faults_test.cc has the failures.
+// Local steps without failures, through the public API: which node trains which micro-batch, how
+// long training takes, and checkpoints. step_faults_test.cc tests failures.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -67,15 +67,15 @@ TEST(LocalSteps, Equal_nodes_share_every_step_equally) {
   for (const std::string scheme : {"diloco", "gossip", "groups(4, 4)", "backup_workers"}) {
     const Training training = long_training(scheme);
     for (const Observations& seen : simulate_job(config_of(training, 4), training).seen) {
-      const auto in_one_step = [](const auto& a, const auto& b) { return a.first == b.first; };
-      EXPECT_EQ(std::ranges::adjacent_find(seen.trained_locally, in_one_step),
+      const auto in_same_step = [](const auto& a, const auto& b) { return a.first == b.first; };
+      EXPECT_EQ(std::ranges::adjacent_find(seen.trained_locally, in_same_step),
                 seen.trained_locally.end())
           << scheme;
     }
   }
 }
 
-// The training program has a collective operation in every seventh step, which this one lacks.
+// Unlike the program in training.h, this loop has no collective operation in every seventh step.
 double seconds_of_plain_loop(const std::string& scheme, double latency) {
   Config config = config_of({.scheme = scheme}, 4);
   config.simulation.speeds = {0.25, 0.25, 0.5, 1};
@@ -103,10 +103,10 @@ TEST(LocalSteps, Neither_slow_nodes_nor_latency_hold_up_the_others) {
   for (const std::string scheme : {"diloco", "gossip"}) {
     EXPECT_LT(seconds_of_plain_loop(scheme, 0.005), 1.05 * kIdealSeconds) << scheme;
   }
-  EXPECT_GT(seconds_of_plain_loop("consensus", 0.005), 1.5 * kIdealSeconds);  // the control
+  EXPECT_GT(seconds_of_plain_loop("consensus", 0.005), 1.5 * kIdealSeconds);  // negative control
 }
 
-TEST(LocalSteps, A_checkpoint_resumes_under_any_scheme_and_on_other_nodes) {
+TEST(LocalSteps, A_job_resumes_under_another_scheme_and_on_fewer_nodes) {
   for (const std::string first : {"", "diloco", "gossip"}) {
     for (const std::string second : {"", "diloco", "backup_workers"}) {
       const TempFolder folder;
@@ -121,10 +121,11 @@ TEST(LocalSteps, A_checkpoint_resumes_under_any_scheme_and_on_other_nodes) {
       config.nodes = 2;
       config.resume = config.folder;
       const Job after = simulate_job(config, training);
-      const uint64_t in_epoch = 20 * training.micro_batches;
-      EXPECT_GE(after.seen[0].computed + after.seen[1].computed, in_epoch);
-      EXPECT_LT(after.seen[0].computed + after.seen[1].computed, 2 * in_epoch);
-      EXPECT_EQ(after.seen[0].examples_in_records, 2 * in_epoch * kExamplesPerMicroBatch)
+      const uint64_t micro_batches_per_epoch = 20 * training.micro_batches;
+      EXPECT_GE(after.seen[0].computed + after.seen[1].computed, micro_batches_per_epoch);
+      EXPECT_LT(after.seen[0].computed + after.seen[1].computed, 2 * micro_batches_per_epoch);
+      EXPECT_EQ(after.seen[0].examples_in_records,
+                2 * micro_batches_per_epoch * kExamplesPerMicroBatch)
           << first << " then " << second;
     }
   }

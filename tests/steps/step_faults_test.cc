@@ -23,8 +23,8 @@ namespace {
 using steps::Sabotage;
 
 constexpr uint32_t kMaxNodes = 6;
-constexpr Duration kFaultsWithin = milliseconds(1200);
-constexpr Duration kPatience = seconds(120);
+constexpr Duration kFaultWindow = milliseconds(1200);
+constexpr Duration kTimeLimit = seconds(120);
 
 struct Tally {
   uint64_t finished = 0, stopped = 0, model_lost = 0, kills = 0, joins = 0, replays = 0,
@@ -33,11 +33,11 @@ struct Tally {
 
 class FaultyJob {
  public:
-  FaultyJob(uint64_t seed, Sabotage sabotage, bool aloud, Training training = {})
+  FaultyJob(uint64_t seed, Sabotage sabotage, bool verbose, Training training = {})
       : training_(std::move(training)),
         seed_(seed),
         sabotage_(sabotage),
-        aloud_(aloud),
+        verbose_(verbose),
         random_(seed),
         nodes_(static_cast<uint32_t>(2 + random_.below(4))),
         setup_(runtime::setup_of(config())) {}
@@ -48,7 +48,7 @@ class FaultyJob {
     return *this;
   }
 
-  // Returns what is wrong, or an empty text.
+  // Runs the job and describes the first violation, or returns an empty string.
   std::string run(Observations expected, Tally& tally) {
     world_.emplace(world_options());
     for (NodeId node{0}; node.value < nodes_; ++node.value) {
@@ -93,7 +93,8 @@ class FaultyJob {
     std::unique_ptr<runtime::SimulatedNode> node = nullptr;
   };
 
-  // The work of a node that has failed may be planned again, so only those that finish count.
+  // The work of a node that has failed may be planned again, so only the processes that
+  // finish are checked.
   std::string check_local_steps() const {
     constexpr double kErrorAtStart = 37;
     std::set<std::pair<uint64_t, uint32_t>> trained;
@@ -130,12 +131,12 @@ class FaultyJob {
     options.computer.spread = 0.3;
     for (uint32_t n = 0; n < kMaxNodes; ++n)
       options.computer.speeds.push_back(random_.uniform(0.2, 1));
-    options.deadline = Instant{} + kPatience;
+    options.deadline = Instant{} + kTimeLimit;
     options.hashes_messages = false;
     options.membership_store = true;
     options.reborn = [this](NodeId node) { return start_process(node); };
     options.after_event = [this] { kill_if_due(); };
-    if (!aloud_) return options;
+    if (!verbose_) return options;
     for (const sim::Fault& fault : options.faults) std::puts(to_string(fault).c_str());
     options.log = [](Instant now, NodeId node, Level, std::string_view line) {
       std::printf("%9.4f node %u: %s\n", (now - Instant{}).seconds(), node.value,
@@ -144,26 +145,26 @@ class FaultyJob {
     return options;
   }
 
-  Instant some_time() {
-    return Instant{} + seconds(random_.uniform(0.03, kFaultsWithin.seconds()));
+  Instant random_fault_time() {
+    return Instant{} + seconds(random_.uniform(0.03, kFaultWindow.seconds()));
   }
 
   std::vector<sim::Fault> draw_faults() {
-    // Long faults get nodes removed that are still running.
+    // A long fault makes the job remove a node that is still running.
     const Duration longest = random_.chance(0.25) ? seconds(6) : milliseconds(100);
     auto faults = sim::swizzle(
         seed_,
-        {.nodes = nodes_, .horizon = kFaultsWithin, .longest = longest, .faults_per_node = 1});
+        {.nodes = nodes_, .horizon = kFaultWindow, .longest = longest, .faults_per_node = 1});
     const auto any_node = [&] { return NodeId{static_cast<uint32_t>(random_.below(kMaxNodes))}; };
     for (uint64_t n = random_.below(6); n > 0; --n)
-      faults.push_back(sim::restart(some_time(), any_node()));
+      faults.push_back(sim::restart(random_fault_time(), any_node()));
     if (random_.chance(0.3)) {
       faults.push_back(
-          sim::leave(some_time(), NodeId{static_cast<uint32_t>(random_.below(nodes_))}));
+          sim::leave(random_fault_time(), NodeId{static_cast<uint32_t>(random_.below(nodes_))}));
     }
     for (uint64_t n = random_.below(4); n > 0; --n) {
-      kill_times_.push_back(some_time());
-      // A second failure in the recovery from the first.
+      kill_times_.push_back(random_fault_time());
+      // Sometimes a second failure hits the recovery from the first.
       if (random_.chance(0.4))
         kill_times_.push_back(kill_times_.back() + seconds(random_.uniform(0, 0.03)));
     }
@@ -207,7 +208,7 @@ class FaultyJob {
     if (members.empty()) return;
     const NodeId victim = members[random_.chance(0.5) ? 0 : random_.below(members.size())].node;
     if (!world_->alive(victim) || !any_member_has_model(victim)) return;
-    if (aloud_)
+    if (verbose_)
       std::printf("%9.4f kill node %u\n", (world_->now() - Instant{}).seconds(), victim.value);
     ++kills_;
     world_->inject(sim::kill(world_->now(), victim));
@@ -218,7 +219,7 @@ class FaultyJob {
   const Training training_;
   const uint64_t seed_;
   const Sabotage sabotage_;
-  const bool aloud_;
+  const bool verbose_;
   Random random_;
   const uint32_t nodes_;
   const runtime::NodeSetup setup_;
@@ -227,19 +228,19 @@ class FaultyJob {
   uint64_t kills_ = 0;
   bool was_stopped_ = false;  // because its last node was asked to leave
   std::list<Process> processes_;
-  std::optional<sim::World> world_;  // ends before them
+  std::optional<sim::World> world_;  // declared last, so it is destroyed before the processes
 };
 
-TEST(StepFaults, Every_node_sees_the_bits_of_one_worker_whatever_fails) {
+TEST(StepFaults, Every_node_is_bit_identical_to_a_single_worker_whatever_fails) {
   const Observations expected = train_alone({});
-  const Seeds todo = seeds(300, 10'000);
+  const Seeds all_seeds = seeds(300, 10'000);
   Tally tally;
   int failures = 0;
-  for (const uint64_t seed : todo) {
-    const std::string again = replay(seed);
+  for (const uint64_t seed : all_seeds) {
+    const std::string replay_hint = replay(seed);
     const std::string wrong =
-        FaultyJob(seed, Sabotage::none, todo.size() == 1).run(expected, tally);
-    EXPECT_EQ(wrong, "") << again;
+        FaultyJob(seed, Sabotage::none, all_seeds.size() == 1).run(expected, tally);
+    EXPECT_EQ(wrong, "") << replay_hint;
     if (!wrong.empty() && ++failures == 10) return;
   }
   std::printf(
@@ -247,17 +248,17 @@ TEST(StepFaults, Every_node_sees_the_bits_of_one_worker_whatever_fails) {
       "replayed steps, %lu duplicates\n",
       tally.finished, tally.stopped, tally.model_lost, tally.kills, tally.joins, tally.replays,
       tally.duplicates);
-  if (todo.size() < 100) return;
-  // Otherwise the faults would not have their effect.
-  EXPECT_GT(tally.finished, todo.size() * 97 / 100);
-  EXPECT_GT(tally.kills, todo.size() / 2);
-  EXPECT_GT(tally.joins, todo.size() / 2);
-  EXPECT_GT(tally.replays, todo.size() / 50);
-  EXPECT_GT(tally.duplicates, todo.size());
+  if (all_seeds.size() < 100) return;
+  // Check that the faults really cause the situations that this test is meant to cover.
+  EXPECT_GT(tally.finished, all_seeds.size() * 97 / 100);
+  EXPECT_GT(tally.kills, all_seeds.size() / 2);
+  EXPECT_GT(tally.joins, all_seeds.size() / 2);
+  EXPECT_GT(tally.replays, all_seeds.size() / 50);
+  EXPECT_GT(tally.duplicates, all_seeds.size());
 }
 
-// A node once went on to the next step, and waited there for nodes that had finished.
-TEST(StepFaults, A_failure_at_the_end_of_a_stopped_job_leaves_nobody_in_a_step) {
+// Regression test: a node went on to the next step, and waited there for nodes that had finished.
+TEST(StepFaults, A_failure_at_the_end_of_a_stopped_job_leaves_no_node_waiting_in_a_step) {
   Tally tally;
   EXPECT_EQ(FaultyJob(1658, Sabotage::none, false).run(train_alone({}), tally), "");
 }
@@ -279,14 +280,14 @@ const Training kManyMicroBatches{.micro_batches = 19};
 
 TEST(StepFaults, Leased_micro_batches_count_once_whatever_fails) {
   const Observations expected = train_alone(kManyMicroBatches);
-  const Seeds todo = seeds(100, 1'500);
+  const Seeds all_seeds = seeds(100, 1'500);
   Tally tally;
-  for (const uint64_t seed : todo) {
-    const std::string again = replay(seed);
-    FaultyJob job(seed, Sabotage::none, todo.size() == 1, kManyMicroBatches);
-    ASSERT_EQ(job.with_leases().run(expected, tally), "") << again;
+  for (const uint64_t seed : all_seeds) {
+    const std::string replay_hint = replay(seed);
+    FaultyJob job(seed, Sabotage::none, all_seeds.size() == 1, kManyMicroBatches);
+    ASSERT_EQ(job.with_leases().run(expected, tally), "") << replay_hint;
   }
-  EXPECT_GE(tally.finished, todo.size() * 95 / 100);
+  EXPECT_GE(tally.finished, all_seeds.size() * 95 / 100);
 }
 
 TEST(StepFaults, A_node_that_ignores_the_revocation_of_its_lease_is_caught) {
@@ -307,21 +308,21 @@ Training local_training(uint64_t seed) {
 }
 
 TEST(LocalStepFaults, All_nodes_agree_on_the_averaged_model_whatever_fails) {
-  const Seeds todo = seeds(140, 2'100);
+  const Seeds all_seeds = seeds(140, 2'100);
   Tally tally;
   int failures = 0;
-  for (const uint64_t seed : todo) {
-    const std::string again = replay(seed);
+  for (const uint64_t seed : all_seeds) {
+    const std::string replay_hint = replay(seed);
     const Training training = local_training(seed);
     const std::string wrong =
-        FaultyJob(seed, Sabotage::none, todo.size() == 1, training).run({}, tally);
-    EXPECT_EQ(wrong, "") << training.scheme << ", " << again;
+        FaultyJob(seed, Sabotage::none, all_seeds.size() == 1, training).run({}, tally);
+    EXPECT_EQ(wrong, "") << training.scheme << ", " << replay_hint;
     if (!wrong.empty() && ++failures == 10) return;
   }
-  if (todo.size() < 100) return;
-  EXPECT_GT(tally.finished, todo.size() * 95 / 100);
-  EXPECT_GT(tally.kills, todo.size() / 2);
-  EXPECT_GT(tally.joins, todo.size() / 2);
+  if (all_seeds.size() < 100) return;
+  EXPECT_GT(tally.finished, all_seeds.size() * 95 / 100);
+  EXPECT_GT(tally.kills, all_seeds.size() / 2);
+  EXPECT_GT(tally.joins, all_seeds.size() / 2);
 }
 
 TEST(LocalStepFaults, A_leader_that_forgets_the_plans_of_its_predecessor_is_caught) {

@@ -78,7 +78,7 @@ class Trainer {
             .averaged = {model_.weights}};
   }
 
-  // In local steps each node has its own momentum.
+  // In local steps the hash leaves out the momentum, because each node has its own.
   uint64_t hash_of_common_state() const {
     if (!exact_.is_local()) return hash_bytes(bytes());
     return mix(hash_bytes(std::as_bytes(std::span(model_.weights))),
@@ -124,7 +124,8 @@ class Trainer {
     }
   }
 
-  // It uses the gradient of its last micro-batch, and has a schedule that counts all steps.
+  // The update uses the gradient of this node's last micro-batch. The learning rate decays in every
+  // step, also if the node has computed no micro-batch in it.
   void take_local_step() {
     const uint64_t step = exact_.steps_done();
     own_gradient_.clear();

@@ -6,7 +6,7 @@ import shutil
 from selenium import webdriver
 from selenium.webdriver.chrome.service import Service
 
-# Without these Chromium contacts its maker's servers when it starts.
+# Without these flags Chromium contacts Google's servers when it starts.
 OFFLINE_FLAGS = ["--disable-quic", "--no-first-run", "--disable-background-networking",
                  "--disable-component-update", "--disable-sync"]
 

@@ -1,4 +1,4 @@
-"""Helpers that read a saved model's files without the program, and query the model with it."""
+"""Helpers that read a saved model's files directly, or query it with the hemiola program."""
 
 import json
 import pathlib
@@ -11,11 +11,11 @@ import pytest
 from conftest import ROOT, Hemiola
 
 DATA = ROOT / ".." / "shared" / "data"
-USERS, ITEMS, COLUMNS = 400, 300, 5  # of the small job: 4 factors and a bias
+USERS, ITEMS, COLUMNS = 400, 300, 5  # of conftest.SMALL_JOB: 4 factors and a bias
 
 
 def read_safetensors(path):
-    """Name: (type, shape, values), read as the format is described."""
+    """Parses a safetensors file, and returns a dict from name to (dtype, shape, values)."""
     blob = pathlib.Path(path).read_bytes()
     (length,) = struct.unpack_from("<Q", blob)
     header = json.loads(blob[8:8 + length])
@@ -39,7 +39,7 @@ def rows_of(values, columns):
 
 
 def model_rows(folder, table="factors"):
-    """The table, put together from its shards without the program."""
+    """Returns the rows of a table, which it assembles from the shards without the program."""
     manifest = json.loads((folder / "manifest.json").read_text())
     (entry,) = [t for t in manifest["tables"] if t["name"] == table]
     rows = {}
@@ -89,7 +89,7 @@ def rewrite_manifest(folder, change):
 
 
 def in_folder(request, folder):
-    """The program, run in a folder that several tests share."""
+    """Returns a Hemiola runner that works in a folder which several tests share."""
     program = pathlib.Path(request.config.getoption("--program")).resolve()
     if not program.exists():
         pytest.fail(f"{program} is not built; run scripts/build.sh hemiola")
@@ -97,7 +97,7 @@ def in_folder(request, folder):
 
 
 def train_small(request, folder):
-    """A run of the small job on three nodes."""
+    """Trains conftest.SMALL_JOB on three nodes in `folder`, and returns the Hemiola runner."""
     hemiola = in_folder(request, folder)
     hemiola.train("--nodes", "3", "--workers", "2", "sync.scheme=bsp", "--quiet")
     return hemiola

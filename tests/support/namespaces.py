@@ -12,7 +12,8 @@ import pytest
 ADDRESS = "10.78.0.{}"  # machine n has the address ADDRESS.format(n + 1)
 HOSTS = [ADDRESS.format(n + 1) for n in range(3)]
 
-# Like ssh, it runs a command on a host. It records the command's process in the file pids-N.
+# A replacement for ssh that runs a command in the namespace of host N. It appends the command's
+# process ID to the file pids-N.
 SSH = """#!/bin/sh
 n=$((${{1##*.}} - 1))
 echo "a line from the login script"
@@ -21,32 +22,32 @@ exec ip netns exec {name}-$n sh -c "$2"
 """
 
 
-def ip(*words: str, check: bool = True) -> bool:
-    return subprocess.run(["ip", *words], check=check, capture_output=True).returncode == 0
+def ip(*arguments: str, check: bool = True) -> bool:
+    return subprocess.run(["ip", *arguments], check=check, capture_output=True).returncode == 0
 
 
 @contextlib.contextmanager
 def three_machines(name: str) -> Iterator[None]:
     """Creates the namespaces NAME-0 to NAME-2 and NAME-switch, or skips the test."""
-    switch, spaces = f"{name}-switch", [f"{name}-{n}" for n in range(3)]
+    switch, namespaces = f"{name}-switch", [f"{name}-{n}" for n in range(3)]
     if os.geteuid() != 0 or not shutil.which("ip") or not ip("netns", "add", switch, check=False):
         pytest.skip("needs root, iproute2 and network namespaces")
     try:
         ip("-n", switch, "link", "add", "bridge", "type", "bridge")
         ip("-n", switch, "link", "set", "bridge", "up")
-        for n, space in enumerate(spaces):
-            ip("netns", "add", space)
-            ip("link", "add", "own", "netns", space, "type", "veth", "peer", "name", f"port{n}",
-               "netns", switch)
-            ip("-n", space, "address", "add", HOSTS[n] + "/24", "dev", "own")
-            ip("-n", space, "link", "set", "own", "up")
-            ip("-n", space, "link", "set", "lo", "up")
+        for n, namespace in enumerate(namespaces):
+            ip("netns", "add", namespace)
+            ip("link", "add", "own", "netns", namespace, "type", "veth", "peer", "name",
+               f"port{n}", "netns", switch)
+            ip("-n", namespace, "address", "add", HOSTS[n] + "/24", "dev", "own")
+            ip("-n", namespace, "link", "set", "own", "up")
+            ip("-n", namespace, "link", "set", "lo", "up")
             ip("-n", switch, "link", "set", f"port{n}", "master", "bridge")
             ip("-n", switch, "link", "set", f"port{n}", "up")
         yield
     finally:
-        for space in (switch, *spaces):
-            ip("netns", "delete", space, check=False)
+        for namespace in (switch, *namespaces):
+            ip("netns", "delete", namespace, check=False)
 
 
 def host_options(name: str, folder: pathlib.Path) -> list[str]:

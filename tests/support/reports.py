@@ -1,4 +1,4 @@
-"""What the tests of `hemiola report` and of its page have in common."""
+"""Helpers that the tests of `hemiola report` and of its web page share."""
 
 import contextlib
 import os
@@ -9,10 +9,10 @@ from conftest import PACE, wait_until
 
 
 @contextlib.contextmanager
-def endless_run(hemiola, out, *words):
-    """A real run that has begun its record. Whatever is left of it is killed at the end."""
+def endless_run(hemiola, out, *arguments):
+    """Starts a training run, yields it once record.json exists, and kills its processes on exit."""
     run = hemiola.start("train", hemiola.job, "--quiet", "--out", out, "train.epochs=1000000",
-                        *PACE, *words, start_new_session=True)
+                        *PACE, *arguments, start_new_session=True)
     try:
         wait_until((hemiola.folder / out / "record.json").exists, of=[run])
         yield run
@@ -23,9 +23,9 @@ def endless_run(hemiola, out, *words):
 
 
 @contextlib.contextmanager
-def served(hemiola, run, *words):
-    """The URL at which `hemiola report --serve` shows the run."""
-    server = hemiola.start("report", run, "--serve", *words)
+def served(hemiola, run, *arguments):
+    """Starts `hemiola report --serve` for the run, and yields the URL of its page."""
+    server = hemiola.start("report", run, "--serve", *arguments)
     try:
         urls = (re.search(r"http://\S+", line) for line in server.stdout)
         url = next(filter(None, urls), None)

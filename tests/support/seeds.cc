@@ -13,25 +13,29 @@
 namespace hemiola {
 namespace {
 
-std::span<char*> words;
+std::span<char*> program_arguments;
 
-struct Again {
+struct ReplayCommand {
   const testing::TestInfo* test = nullptr;
   char command[400] = "";
-} again;
+} last_replay;
 
-std::map<int, struct sigaction> before;  // by signal: the system's handler, or a sanitizer's
+// By signal: the default handler, or that of a sanitizer.
+std::map<int, struct sigaction> previous_handlers;
 
-// Returns to what has failed, which then fails as it would have without this.
-void say_again(int signal) {
-  if (again.test && again.test == testing::UnitTest::GetInstance()->current_test_info()) {
-    const auto written = ::write(STDERR_FILENO, again.command, std::strlen(again.command));
+// Handles a crash. It restores the previous handler and returns to the code that has crashed, which
+// then raises the signal again, so the process ends as it would have without this handler.
+void print_replay_command(int signal) {
+  if (last_replay.test &&
+      last_replay.test == testing::UnitTest::GetInstance()->current_test_info()) {
+    const auto written =
+        ::write(STDERR_FILENO, last_replay.command, std::strlen(last_replay.command));
     static_cast<void>(written);
   }
-  ::sigaction(signal, &before[signal], nullptr);
+  ::sigaction(signal, &previous_handlers[signal], nullptr);
 }
 
-std::optional<uint64_t> number(std::string_view name) {
+std::optional<uint64_t> numeric_flag(std::string_view name) {
   const auto text = flag(name);
   if (!text) return std::nullopt;
   return std::strtoull(text->data(), nullptr, 10);
@@ -40,23 +44,24 @@ std::optional<uint64_t> number(std::string_view name) {
 }  // namespace
 
 Seeds seeds(uint64_t some, uint64_t all) {
-  const uint64_t first = number("--first=").value_or(1);
-  const uint64_t count = number("--seeds=").value_or(std::getenv("HEMIOLA_ALL_SEEDS") ? all : some);
+  const uint64_t first = numeric_flag("--first=").value_or(1);
+  const uint64_t count =
+      numeric_flag("--seeds=").value_or(std::getenv("HEMIOLA_ALL_SEEDS") ? all : some);
   return {first, first + count};
 }
 
 std::string replay(uint64_t seed) {
-  again.test = testing::UnitTest::GetInstance()->current_test_info();
-  std::snprintf(again.command, sizeof again.command,
-                "replay: %s --gtest_filter=%s.%s --seeds=1 --first=%llu\n", words[0],
-                again.test->test_suite_name(), again.test->name(),
+  last_replay.test = testing::UnitTest::GetInstance()->current_test_info();
+  std::snprintf(last_replay.command, sizeof last_replay.command,
+                "replay: %s --gtest_filter=%s.%s --seeds=1 --first=%llu\n", program_arguments[0],
+                last_replay.test->test_suite_name(), last_replay.test->name(),
                 static_cast<unsigned long long>(seed));
-  return again.command;
+  return last_replay.command;
 }
 
 std::optional<std::string_view> flag(std::string_view name) {
-  for (const std::string_view word : words.subspan(1)) {
-    if (word.starts_with(name)) return word.substr(name.size());
+  for (const std::string_view argument : program_arguments.subspan(1)) {
+    if (argument.starts_with(name)) return argument.substr(name.size());
   }
   return std::nullopt;
 }
@@ -65,9 +70,10 @@ std::optional<std::string_view> flag(std::string_view name) {
 
 int main(int argc, char** argv) {
   testing::InitGoogleTest(&argc, argv);
-  hemiola::words = {argv, static_cast<size_t>(argc)};
-  struct sigaction say {};
-  say.sa_handler = hemiola::say_again;
-  for (const int signal : {SIGABRT, SIGSEGV}) ::sigaction(signal, &say, &hemiola::before[signal]);
+  hemiola::program_arguments = {argv, static_cast<size_t>(argc)};
+  struct sigaction action {};
+  action.sa_handler = hemiola::print_replay_command;
+  for (const int signal : {SIGABRT, SIGSEGV})
+    ::sigaction(signal, &action, &hemiola::previous_handlers[signal]);
   return RUN_ALL_TESTS();
 }

@@ -24,7 +24,7 @@ namespace hemiola::swarm {
 
 // The result of a trial.
 struct Outcome {
-  std::string wrong;  // the failed check; empty if all have passed
+  std::string error;  // the failed check; empty if all have passed
   // The job did not finish, for a reason that is not a bug: all nodes that had its model and
   // training progress were gone at once, or all that remained had been asked to leave.
   bool lost = false;
@@ -33,21 +33,21 @@ struct Outcome {
   uint64_t rows_lost = 0;  // rows that were reset to earlier values because all their copies failed
   // Whether a node and the node with the backups of its rows both failed before new backups were
   // made. It is set only in trials in which training continues while rows are copied between nodes
-  // (Trial::large).
-  bool both_died = false;
+  // (Trial::has_large_tables).
+  bool owner_and_backup_failed = false;
   // In a counting job: the nodes that were killed while rows were being redistributed after a
   // change of the set of nodes.
-  uint64_t deaths_in_moves = 0;
-  uint64_t rows_counted = 0;  // rows that were compared with the ledger of a counting job
+  uint64_t failures_during_migration = 0;
+  uint64_t rows_checked = 0;  // rows that were compared with the ledger of a counting job
   // In a counting job: the peak sizes of the data that a node holds besides rows, such as its log
   // of updates.
   TableStateMachine::Bookkeeping bookkeeping;
-  uint64_t views = 0;      // distinct memberships (versions of the set of nodes)
-  uint32_t max_nodes = 0;  // of any membership
-  uint64_t events = 0;     // handled by the simulator
-  double hours = 0;        // simulated
+  uint64_t memberships = 0;  // distinct memberships (versions of the set of nodes)
+  uint32_t max_nodes = 0;    // of any membership
+  uint64_t events = 0;       // handled by the simulator
+  double hours = 0;          // simulated
   std::map<sim::Fault::Kind, uint64_t> faults;  // faults that happened
-  uint64_t fenced = 0;                          // living nodes that the others expelled
+  uint64_t fenced = 0;                          // running nodes that the others removed
   std::set<NodeId> fenced_nodes;                // their ids
   uint64_t partitions = 0;  // network partitions that began before the job ended
   uint64_t left = 0;        // nodes that left the job because they were asked to
@@ -55,11 +55,11 @@ struct Outcome {
 
 // Runs trials. It keeps their training data, so that trials with the same settings generate them
 // only once.
-class Yard {
+class TrialRunner {
  public:
   Outcome run(const Trial& trial);
   // Runs the same trial without faults, and returns the loss of its last epoch.
-  double calm_loss(const Trial& trial);
+  double fault_free_loss(const Trial& trial);
 
  private:
   struct Entry {
@@ -68,7 +68,7 @@ class Yard {
   };
   Entry& entry(const Trial& trial);
 
-  std::map<std::string, Entry> entries_;  // by a text made of the trial's settings
+  std::map<std::string, Entry> entries_;  // keyed by a text made of the trial's settings
 };
 
 }  // namespace hemiola::swarm

@@ -12,8 +12,8 @@ namespace hemiola::swarm {
 namespace {
 
 constexpr uint32_t kBlockSize = 32, kStepSize = 8;
-constexpr uint32_t kBlocksOfAnEpoch = kCopyingExamples / kBlockSize;
-constexpr uint32_t kKeysOfAStep = 5;
+constexpr uint32_t kBlocksPerEpoch = kCopyingExamples / kBlockSize;
+constexpr uint32_t kKeysPerStep = 5;
 constexpr uint32_t kFeatures = 60;
 
 // In a table, the concurrent updates of all workers add up, so many of them need a lower rate.
@@ -60,20 +60,22 @@ class NumberedTable {
 };
 
 // `train` gets the epoch and the first example of a step, and returns the sum of its losses.
-// `at_rest` is called after the blocks of each epoch, while no worker pushes.
-void run_epochs(Run& run, const Process& process, const std::function<double(int, size_t)>& train,
-                const std::function<void(int)>& at_rest) {
+// `after_epoch` is called after the blocks of each epoch, while no worker pushes.
+void run_epochs(Run& run, const ProgramContext& context,
+                const std::function<double(int, size_t)>& train,
+                const std::function<void(int)>& after_epoch) {
   // A registered variable must live until finish(), so this function calls that too.
   uint64_t examples = 0;
   run.state("examples", examples);
-  for (const int epoch : run.epochs(static_cast<int>(process.trial.epochs))) {
-    process.life.awaits_model = false;
+  for (const int epoch : run.epochs(static_cast<int>(context.trial.epochs))) {
+    context.process.awaits_model = false;
     if (examples != uint64_t{kCopyingExamples} * epoch) {
-      process.watch.say_wrong(fmt::format("epoch {} began with the state {}", epoch, examples));
+      context.watch.report_error(
+          fmt::format("epoch {} began with an example count of {}", epoch, examples));
     }
     for (const Examples block : run.blocks(kCopyingExamples, kBlockSize)) {
       const auto number = static_cast<uint32_t>(block[0] / kBlockSize);
-      process.watch.block_begun(process.life, epoch, number);
+      context.watch.block_begun(context.process, epoch, number);
       run.add(number, 1);
       for (size_t i = 0; i < block.size(); i += kStepSize) {
         run.add(train(epoch, block[i]));
@@ -81,24 +83,25 @@ void run_epochs(Run& run, const Process& process, const std::function<double(int
       }
     }
     const Totals totals = run.totals();
-    if (totals[1] != kBlocksOfAnEpoch * (kBlocksOfAnEpoch - 1) / 2) {
-      process.watch.say_wrong(fmt::format("the blocks of epoch {} add up to {}", epoch, totals[1]));
+    if (totals[1] != kBlocksPerEpoch * (kBlocksPerEpoch - 1) / 2) {
+      context.watch.report_error(
+          fmt::format("the block indices of epoch {} add up to {}", epoch, totals[1]));
     }
     examples += static_cast<uint64_t>(totals.examples);
     run.log({{"loss", totals[0] / totals.examples}});
-    at_rest(epoch);
+    after_epoch(epoch);
   }
   run.finish();
 }
 
-std::array<uint32_t, kKeysOfAStep> draw_keys(uint64_t seed, uint32_t rows) {
+std::array<uint32_t, kKeysPerStep> draw_keys(uint64_t seed, uint32_t rows) {
   Random random(seed);
-  std::array<uint32_t, kKeysOfAStep> keys;
+  std::array<uint32_t, kKeysPerStep> keys;
   for (uint32_t& key : keys) key = static_cast<uint32_t>(random.below(rows));
   return keys;
 }
 
-// The rows of the exact table after so many epochs.
+// The rows of the exact table after the given number of epochs.
 std::vector<float> exact_counts(float epochs) {
   std::vector<float> counts(kCountedRows);
   for (size_t first = 0; first < kCopyingExamples; first += kStepSize) {
@@ -116,48 +119,52 @@ float label_of(size_t example, std::span<const uint32_t> features) {
 
 }  // namespace
 
-void count_by_copying(Run& run, const Process& process, Ledger& ledger, const CountHooks& hooks) {
-  const Trial& trial = process.trial;
-  const NumberedTable counts(run, trial, "counts", {.rows = kCountedRows, .dim = kCountedLives});
+void count_by_copying(Run& run, const ProgramContext& context, Ledger& ledger,
+                      const CountHooks& hooks) {
+  const Trial& trial = context.trial;
+  const NumberedTable counts(run, trial, "counts",
+                             {.rows = kCountedRows, .dim = kCountedProcesses});
   std::optional<NumberedTable> exact;
   if (trial.has_exact_table()) {
     exact.emplace(run, trial, "exact",
                   TableShape{.rows = kCountedRows, .exact = !trial.omits_exact});
   }
-  std::vector<float> deltas(kKeysOfAStep * kCountedLives);
-  const bool has_cell = hooks.life < kCountedLives;
-  for (size_t i = 0; has_cell && i < kKeysOfAStep; ++i) deltas[i * kCountedLives + hooks.life] = 1;
+  std::vector<float> deltas(kKeysPerStep * kCountedProcesses);
+  const bool has_cell = hooks.process_index < kCountedProcesses;
+  for (size_t i = 0; has_cell && i < kKeysPerStep; ++i)
+    deltas[i * kCountedProcesses + hooks.process_index] = 1;
 
   const auto count = [&](int epoch, size_t first) {
-    const auto keys = draw_keys(mix(first, epoch, hooks.life), kCountedRows);
+    const auto keys = draw_keys(mix(first, epoch, hooks.process_index), kCountedRows);
     counts.pull(keys);
     counts.push(keys, deltas);
     for (size_t i = 0; has_cell && i < keys.size(); ++i) {
-      ledger.added(hooks.life, Key{keys[i]}, hooks.now());
+      ledger.added(hooks.process_index, Key{keys[i]}, hooks.now());
     }
-    if (exact) exact->push(draw_keys(mix(first), kCountedRows), std::vector(kKeysOfAStep, 1.0F));
+    if (exact) exact->push(draw_keys(mix(first), kCountedRows), std::vector(kKeysPerStep, 1.0F));
     return 0.0;
   };
-  run_epochs(run, process, count, [&](int epoch) {
+  run_epochs(run, context, count, [&](int epoch) {
     const std::vector<float> rows = counts.values();
-    for (Key k{0}; k.value < kCountedRows; ++k.value) hooks.look(k, &rows[k.value * kCountedLives]);
+    for (Key k{0}; k.value < kCountedRows; ++k.value)
+      hooks.check_row(k, &rows[k.value * kCountedProcesses]);
     if (exact && exact->values() != exact_counts(epoch + 1) && hooks.trusts_rows()) {
-      process.watch.say_wrong(fmt::format("the exact table is wrong after epoch {}", epoch));
+      context.watch.report_error(fmt::format("the exact table is wrong after epoch {}", epoch));
     }
   });
 }
 
-void learn_by_copying(Run& run, const Process& process) {
-  const float rate = learning_rate(process.trial);
+void learn_by_copying(Run& run, const ProgramContext& context) {
+  const float rate = learning_rate(context.trial);
   std::vector<float> replica(kFeatures);
   std::optional<NumberedTable> table;
-  if (process.trial.averages()) {
+  if (context.trial.averages()) {
     run.replica("weights", replica);
-    process.life.awaits_model = process.life.instance > process.trial.nodes;
+    context.process.awaits_model = context.process.instance > context.trial.nodes;
   } else {
     TableShape shape{.rows = kFeatures};
-    if (process.trial.sparse) shape.optimizer = sgd(rate);
-    table.emplace(run, process.trial, "weights", shape);
+    if (context.trial.sparse) shape.optimizer = sgd(rate);
+    table.emplace(run, context.trial, "weights", shape);
   }
   run.describe({.examples = kCopyingExamples});
 
@@ -173,14 +180,14 @@ void learn_by_copying(Run& run, const Process& process) {
       loss += error * error;
       const float delta = rate * error;
       if (table) {
-        table->push(features, std::vector(features.size(), process.trial.sparse ? -error : delta));
+        table->push(features, std::vector(features.size(), context.trial.sparse ? -error : delta));
       } else {
         for (const uint32_t feature : features) replica[feature] += delta;
       }
     }
     return loss;
   };
-  run_epochs(run, process, learn, [](int) {});
+  run_epochs(run, context, learn, [](int) {});
 }
 
 }  // namespace hemiola::swarm

@@ -23,12 +23,11 @@ namespace hemiola::swarm {
 
 constexpr uint32_t kCopyingExamples = 1536;  // in an epoch
 
-// The process in which a program runs. `life` identifies it among the successive processes of its
-// node.
-struct Process {
+// The trial and the process in which a program runs, and the Watch to which it reports.
+struct ProgramContext {
   const Trial& trial;
   Watch& watch;
-  Life& life;
+  WatchedProcess& process;
 };
 
 // Adds 1 to rows of a table instead of learning, and records each addition in `ledger`
@@ -36,12 +35,13 @@ struct Process {
 // checks that promise, until a failure has destroyed rows or this process is no longer part of the
 // job. `hooks` are the test's callbacks, and hooks.trusts_rows() returns false from then on. `run`
 // is the worker's handle on Hemiola's API.
-void count_by_copying(Run& run, const Process& process, Ledger& ledger, const CountHooks& hooks);
+void count_by_copying(Run& run, const ProgramContext& context, Ledger& ledger,
+                      const CountHooks& hooks);
 
 // Trains a linear regression on sparse features. The weights are a replica (the worker's own copy)
 // if the trial synchronises workers by averaging their models, and otherwise a table that all
 // workers share. If that table is sparse (any 64-bit number is a key), the program pushes
 // gradients, which the table's optimizer applies.
-void learn_by_copying(Run& run, const Process& process);
+void learn_by_copying(Run& run, const ProgramContext& context);
 
 }  // namespace hemiola::swarm

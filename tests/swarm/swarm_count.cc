@@ -11,8 +11,8 @@ namespace {
 constexpr uint32_t kBlocks = 48;
 constexpr uint32_t kSteps = 4;  // in each block
 constexpr uint32_t kBatch = 8;  // examples in a step
-constexpr uint32_t kRowsOfAStep = 5;
-constexpr uint32_t kParts = 4;  // of the evaluation
+constexpr uint32_t kRowsPerStep = 5;
+constexpr uint32_t kParts = 4;  // into which the evaluation is divided
 constexpr TableId kTable{0};
 
 class CountTask : public Task {
@@ -23,7 +23,7 @@ class CountTask : public Task {
     TableSpec spec;
     spec.name = "counts";
     spec.rows = kCountedRows;
-    spec.row_length = kCountedLives;
+    spec.row_length = kCountedProcesses;
     return {spec};
   }
   BlockPlan plan(uint32_t) const override {
@@ -33,17 +33,17 @@ class CountTask : public Task {
   }
 
   LossSum train(const Work& work, Parameters& params) const override {
-    Random random(mix(work.block, work.epoch, hooks_.life));
+    Random random(mix(work.block, work.epoch, hooks_.process_index));
     for (uint32_t s = 0; s < kSteps; ++s) {
       std::vector<Key> keys;
-      for (uint32_t i = 0; i < kRowsOfAStep; ++i) {
+      for (uint32_t i = 0; i < kRowsPerStep; ++i) {
         keys.push_back(Key{static_cast<uint32_t>(random.below(kCountedRows))});
       }
       std::vector<float*> rows(keys.size());
       params.rows(kTable, keys, Access::write, rows);
-      for (size_t i = 0; i < keys.size() && hooks_.life < kCountedLives; ++i) {
-        rows[i][hooks_.life] += 1;
-        ledger_->added(hooks_.life, keys[i], hooks_.now());
+      for (size_t i = 0; i < keys.size() && hooks_.process_index < kCountedProcesses; ++i) {
+        rows[i][hooks_.process_index] += 1;
+        ledger_->added(hooks_.process_index, keys[i], hooks_.now());
       }
       params.step(kBatch);
     }
@@ -57,7 +57,7 @@ class CountTask : public Task {
       const Key key{k};
       float* row = nullptr;
       params.rows(kTable, {&key, 1}, Access::read, {&row, 1});
-      hooks_.look(key, row);
+      hooks_.check_row(key, row);
       ++sums[0];
     }
   }
@@ -72,29 +72,32 @@ class CountTask : public Task {
 
 }  // namespace
 
-std::string Ledger::check(uint32_t life, Key row, float value, Presence presence, Instant safe) {
+std::string Ledger::check(uint32_t process, Key row, float value, Presence presence,
+                          Instant durable_before) {
   ++checks_;
-  Cell& c = cell(life, row);
-  const auto in = static_cast<int64_t>(value);
-  const auto all = static_cast<int64_t>(c.when.size());
-  int64_t least = 0;
-  if (presence == Presence::here) least = all;
-  if (presence == Presence::gone) {
-    const auto old = std::lower_bound(c.when.begin(), c.when.end(), safe) - c.when.begin();
-    least = std::max<int64_t>(c.seen, old);
+  Cell& c = cell(process, row);
+  const auto found = static_cast<int64_t>(value);
+  const auto made = static_cast<int64_t>(c.update_times.size());
+  int64_t required = 0;
+  if (presence == Presence::member) required = made;
+  if (presence == Presence::failed) {
+    const auto durable =
+        std::lower_bound(c.update_times.begin(), c.update_times.end(), durable_before) -
+        c.update_times.begin();
+    required = std::max<int64_t>(c.highest_seen, durable);
   }
-  if (static_cast<float>(in) == value && in >= least && in <= all) {
-    if (presence == Presence::gone) c.seen = in;
+  if (static_cast<float>(found) == value && found >= required && found <= made) {
+    if (presence == Presence::failed) c.highest_seen = found;
     return "";
   }
   return "row " + std::to_string(row.value) + " holds " + std::to_string(value) +
-         " updates of process " + std::to_string(life + 1) + ", which made " + std::to_string(all) +
-         ", of which " + std::to_string(least) + " must be in";
+         " updates of process " + std::to_string(process + 1) + ", which made " +
+         std::to_string(made) + ", of which " + std::to_string(required) + " must be present";
 }
 
 uint64_t Ledger::additions() const {
   uint64_t sum = 0;
-  for (const Cell& c : cells_) sum += c.when.size();
+  for (const Cell& c : cells_) sum += c.update_times.size();
   return sum;
 }
 

@@ -1,10 +1,10 @@
 // A model (a Task) that counts instead of learning. It is for the *swarm*, the test that runs whole
 // simulated training jobs under random faults. Its parameters are one matrix (table) whose rows are
 // distributed over the nodes. A row has a cell for each process that ever works on the job,
-// including those that replace failed ones, and the number of a process is called its *life*. In
-// each step a process adds 1 to its own cell of some rows. So each cell shows how many updates by
-// which process have arrived. Whenever all workers stop training to evaluate the model, the cells
-// are compared with a Ledger of the updates that were made.
+// including those that replace failed ones. In each step a process adds 1 to its own cell of some
+// rows. So each cell shows how many updates by which process have arrived. Whenever all workers
+// stop training to evaluate the model, the cells are compared with a Ledger of the updates that
+// were made.
 #pragma once
 
 #include <cstdint>
@@ -18,37 +18,41 @@
 namespace hemiola::swarm {
 
 constexpr uint32_t kCountedRows = 60;
-constexpr uint32_t kCountedLives = 24;  // processes with a higher number add nothing
+constexpr uint32_t kCountedProcesses = 24;  // processes with a higher index add nothing
 
 // Which process has added to which row, and when.
 class Ledger {
  public:
-  Ledger() : cells_(size_t{kCountedRows} * kCountedLives) {}
+  Ledger() : cells_(size_t{kCountedRows} * kCountedProcesses) {}
 
-  void added(uint32_t life, Key row, Instant now) { cell(life, row).when.push_back(now); }
+  void added(uint32_t process, Key row, Instant now) {
+    cell(process, row).update_times.push_back(now);
+  }
 
-  // Whether a process is a member of the job (`here`), has failed (`gone`), or neither
-  // (`unheard_of`), for example because it has not joined yet. This determines which of its updates
-  // a cell must contain.
+  // Whether a process is a member of the job, has failed, or neither (`unknown`), for example
+  // because it has not joined yet. This determines which of its updates a cell must contain.
   enum class Presence : uint8_t {
-    here,       // all its updates must be there
-    gone,       // its updates must be there, except those made shortly before it failed
-    unheard_of  // any number of its updates may be there, up to all that it has made
+    member,  // all its updates must be there
+    failed,  // its updates must be there, except those made shortly before it failed
+    unknown  // any number of its updates may be there, up to all that it has made
   };
   // Checks the `value` that a worker sees in a cell while nobody trains, and returns what is wrong,
-  // or an empty string. If the process is gone, its updates before the time `safe` must be there,
-  // and later checks must find at least the same value.
-  std::string check(uint32_t life, Key row, float value, Presence presence, Instant safe);
+  // or an empty string. If the process has failed, its updates before the time `durable_before`
+  // must be there, and later checks must find at least the same value.
+  std::string check(uint32_t process, Key row, float value, Presence presence,
+                    Instant durable_before);
 
   uint64_t checks() const { return checks_; }  // the number of calls of check()
   uint64_t additions() const;                  // the number of calls of added()
 
  private:
   struct Cell {
-    std::vector<Instant> when;  // the time of each update
-    int64_t seen = 0;           // the highest value that was checked since the process has failed
+    std::vector<Instant> update_times;  // the time of each update
+    int64_t highest_seen = 0;  // the highest value that was checked since the process has failed
   };
-  Cell& cell(uint32_t life, Key row) { return cells_[size_t{row.value} * kCountedLives + life]; }
+  Cell& cell(uint32_t process, Key row) {
+    return cells_[size_t{row.value} * kCountedProcesses + process];
+  }
 
   std::vector<Cell> cells_;
   uint64_t checks_ = 0;
@@ -56,10 +60,10 @@ class Ledger {
 
 // What the task needs from the test, for one process.
 struct CountHooks {
-  uint32_t life = 0;
+  uint32_t process_index = 0;
   std::function<Instant()> now;
   // Compares a row with the ledger.
-  std::function<void(Key, const float* row)> look;
+  std::function<void(Key, const float* row)> check_row;
   // Whether the rows can still be expected to agree with the ledger. It is false once a failure has
   // destroyed rows, or this process is no longer part of the job.
   std::function<bool()> trusts_rows;

@@ -1,6 +1,6 @@
-// Seeds x everything: whole jobs whose nodes die and return (tests/swarm/swarm.h).
+// Simulates whole jobs with random settings, whose nodes fail and restart (tests/swarm/swarm.h).
 //
-//   swarm_test --for=SECONDS          as many seeds as the time allows; 0: without end
+//   swarm_test --for=SECONDS          runs as many seeds as the time allows; 0: no limit
 //   swarm_test --copying              runs all random jobs at the copying level of the API
 //   swarm_test --nodes=64             sets the size of the jobs in the test of large jobs
 //   swarm_test --trace                with --seeds=1: prints every event to standard error
@@ -23,12 +23,12 @@ namespace hemiola::swarm {
 
 namespace {
 
-constexpr uint64_t kTellEvery = 5000;
-constexpr int kMostFailures = 10;
+constexpr uint64_t kPrintEvery = 5000;
+constexpr int kMaxFailures = 10;
 // The factor by which faults may raise the loss of the last epoch.
 constexpr double kToleratedLossRatio = 1.75;
 
-class Clock {
+class Stopwatch {
  public:
   double seconds() const {
     return std::chrono::duration<double>(std::chrono::steady_clock::now() - begin_).count();
@@ -38,228 +38,237 @@ class Clock {
   std::chrono::steady_clock::time_point begin_ = std::chrono::steady_clock::now();
 };
 
-struct Sum {
-  uint64_t seeds = 0, lost = 0, fenced = 0, views = 0, events = 0, rows_lost = 0, counted = 0;
+struct Statistics {
+  uint64_t seeds = 0, lost = 0, fenced = 0, memberships = 0, events = 0, rows_lost = 0,
+           rows_checked = 0;
   uint64_t partitions = 0, copying = 0;
   double hours = 0;
   std::map<sim::Fault::Kind, uint64_t> faults;
-  Clock clock;
+  Stopwatch stopwatch;
 
   void add(const Outcome& o) {
     ++seeds;
     lost += o.lost;
     fenced += o.fenced;
-    views += o.views;
+    memberships += o.memberships;
     events += o.events;
     rows_lost += o.rows_lost;
-    counted += o.rows_counted;
+    rows_checked += o.rows_checked;
     partitions += o.partitions;
     hours += o.hours;
     for (const auto& [kind, count] : o.faults) faults[kind] += count;
   }
-  static void line(const char* what, uint64_t n) {
-    std::printf("  %-22s %12llu\n", what, static_cast<unsigned long long>(n));
+  static void print_line(const char* label, uint64_t n) {
+    std::printf("  %-22s %12llu\n", label, static_cast<unsigned long long>(n));
   }
   void print() const {
     std::printf("  %-22s %12.1f\n", "simulated hours", hours);
-    std::printf("  %-22s %12.1f\n", "seconds", clock.seconds());
-    line("seeds", seeds), line("events", events), line("views", views);
-    for (const auto& [kind, count] : faults) line(sim::plural_of(kind), count);
-    line("partitions", partitions), line("at the copying level", copying);
-    line("nodes taken out", fenced), line("rows lost", rows_lost);
-    line("rows counted out", counted);
-    line("jobs without a node left", lost);
+    std::printf("  %-22s %12.1f\n", "seconds", stopwatch.seconds());
+    print_line("seeds", seeds), print_line("events", events),
+        print_line("memberships", memberships);
+    for (const auto& [kind, count] : faults) print_line(sim::plural_of(kind), count);
+    print_line("partitions", partitions), print_line("at the copying level", copying);
+    print_line("nodes removed", fenced), print_line("rows lost", rows_lost);
+    print_line("rows checked", rows_checked);
+    print_line("jobs lost", lost);
     std::fflush(stdout);
   }
 };
 
-// Empty if no rows were lost that should have survived.
-std::string rows_missed(const Trial& trial, const Outcome& outcome) {
-  if (!trial.counts() || outcome.rows_lost == 0 || outcome.both_died) return "";
+// Returns an error if rows were lost that should have survived, and otherwise an empty string.
+std::string lost_rows_error(const Trial& trial, const Outcome& outcome) {
+  if (!trial.is_counting() || outcome.rows_lost == 0 || outcome.owner_and_backup_failed) return "";
   return std::to_string(outcome.rows_lost) +
-         " rows were lost, though never both of their holders died";
+         " rows were lost, although no owner failed together with its backup node";
 }
 
 // The loss of the trial's model before training, rounded up.
 double untrained_loss(const Trial& trial) { return trial.model == "regression" ? 7 : 1; }
 
-// Empty if the job has learnt about as much as without faults. Jobs that lost rows, or could have
-// because there was one copy of them, are not checked.
-std::string unlearnt(const Trial& trial, const Outcome& outcome, Yard& yard) {
-  if (outcome.lost || outcome.rows_lost > 0 || trial.counts()) return "";
+// Returns an error unless the job has learnt about as much as without faults. Jobs that lost rows,
+// or could have because there was one copy of them, are not checked.
+std::string convergence_error(const Trial& trial, const Outcome& outcome, TrialRunner& runner) {
+  if (outcome.lost || outcome.rows_lost > 0 || trial.is_counting()) return "";
   if (!trial.averages() && trial.copies == 1) return "";
-  const double calm = yard.calm_loss(trial);
-  if (calm > untrained_loss(trial))
-    return "the job diverges even without faults: " + std::to_string(calm);
-  if (outcome.loss <= kToleratedLossRatio * calm) return "";
-  // More replicas learn less in an epoch, also where nothing goes wrong.
+  const double baseline = runner.fault_free_loss(trial);
+  if (baseline > untrained_loss(trial))
+    return "the job diverges even without faults: " + std::to_string(baseline);
+  if (outcome.loss <= kToleratedLossRatio * baseline) return "";
+  // A job with more replicas learns less in an epoch, even without faults.
   if (trial.averages() && outcome.max_nodes > trial.nodes) {
     Trial grown = trial;
     grown.nodes = outcome.max_nodes;
-    return unlearnt(grown, outcome, yard);
+    return convergence_error(grown, outcome, runner);
   }
-  return "the loss was " + std::to_string(outcome.loss) + ", and in a calm run " +
-         std::to_string(calm);
+  return "the loss was " + std::to_string(outcome.loss) + ", and without faults " +
+         std::to_string(baseline);
 }
 
 TEST(Swarm, A_job_is_done_right_whatever_happens_to_its_nodes) {
-  Yard yard;
-  Sum sum;
+  TrialRunner runner;
+  Statistics stats;
   int failed = 0;
   const Seeds todo = seeds(100, 2700);
   const auto seconds = flag("--for=");
   const double time = seconds ? std::strtod(seconds->data(), nullptr) : 0;
-  const auto over = [&] {
-    if (!seconds) return sum.seeds >= todo.size();
-    return time > 0 && sum.clock.seconds() >= time;
+  const auto is_done = [&] {
+    if (!seconds) return stats.seeds >= todo.size();
+    return time > 0 && stats.stopwatch.seconds() >= time;
   };
-  while (!over()) {
-    Trial trial = random_trial(todo.front() + sum.seeds);
+  while (!is_done()) {
+    Trial trial = random_trial(todo.front() + stats.seeds);
     if (flag("--copying")) trial.use_copying_level();
-    const std::string again = replay(trial.seed) + (trial.copying ? " --copying" : "");
-    trial.aloud = todo.size() == 1;
+    const std::string replay_command = replay(trial.seed) + (trial.copying ? " --copying" : "");
+    trial.verbose = todo.size() == 1;
     trial.traced = flag("--trace").has_value();
-    if (trial.aloud) std::printf("%s\n", to_string(trial).c_str());
-    Outcome outcome = yard.run(trial);
-    sum.add(outcome);
-    sum.copying += trial.copying;
-    if (outcome.wrong.empty()) outcome.wrong = rows_missed(trial, outcome);
-    if (outcome.wrong.empty()) outcome.wrong = unlearnt(trial, outcome, yard);
-    EXPECT_EQ(outcome.wrong, "") << to_string(trial) << "\n" << again;
-    failed += !outcome.wrong.empty();
-    if (failed == kMostFailures) break;
-    if (sum.seeds % kTellEvery == 0) sum.print();
+    if (trial.verbose) std::printf("%s\n", to_string(trial).c_str());
+    Outcome outcome = runner.run(trial);
+    stats.add(outcome);
+    stats.copying += trial.copying;
+    if (outcome.error.empty()) outcome.error = lost_rows_error(trial, outcome);
+    if (outcome.error.empty()) outcome.error = convergence_error(trial, outcome, runner);
+    EXPECT_EQ(outcome.error, "") << to_string(trial) << "\n" << replay_command;
+    failed += !outcome.error.empty();
+    if (failed == kMaxFailures) break;
+    if (stats.seeds % kPrintEvery == 0) stats.print();
   }
-  sum.print();
+  stats.print();
   if (todo.size() < 1000 || seconds) return;
-  EXPECT_GT(sum.views, 2 * sum.seeds);  // otherwise the faults would not have the intended effect
-  EXPECT_GT(sum.faults[sim::Fault::Kind::store_forgets], sum.seeds / 10);
-  EXPECT_LT(sum.lost, sum.seeds / 20);
+  // With fewer memberships, the faults would not have had the intended effect.
+  EXPECT_GT(stats.memberships, 2 * stats.seeds);
+  EXPECT_GT(stats.faults[sim::Fault::Kind::store_forgets], stats.seeds / 10);
+  EXPECT_LT(stats.lost, stats.seeds / 20);
 }
 
-std::string what_went_wrong(const Trial& trial, Yard& yard) {
-  const Outcome outcome = yard.run(trial);
-  if (!outcome.wrong.empty()) return outcome.wrong;
-  const std::string missed = rows_missed(trial, outcome);
-  return missed.empty() ? unlearnt(trial, outcome, yard) : missed;
+std::string run_and_check(const Trial& trial, TrialRunner& runner) {
+  const Outcome outcome = runner.run(trial);
+  if (!outcome.error.empty()) return outcome.error;
+  const std::string rows_error = lost_rows_error(trial, outcome);
+  return rows_error.empty() ? convergence_error(trial, outcome, runner) : rows_error;
 }
 
-TEST(Swarm, Small_jobs_are_done_right_with_the_heartbeats_of_a_large_job) {
-  Yard yard;
+TEST(Swarm, Small_jobs_pass_all_checks_with_the_heartbeats_of_a_large_job) {
+  TrialRunner runner;
   const Seeds todo = seeds(20, 300);
   for (const uint64_t seed : todo) {
     Trial trial = random_trial(seed, static_cast<uint32_t>(4 + seed % 3));
-    trial.counts_as_large = true;
-    trial.aloud = todo.size() == 1;
-    ASSERT_EQ(what_went_wrong(trial, yard), "") << to_string(trial) << "\n" << replay(seed);
+    trial.large_job_heartbeats = true;
+    trial.verbose = todo.size() == 1;
+    ASSERT_EQ(run_and_check(trial, runner), "") << to_string(trial) << "\n" << replay(seed);
   }
 }
 
-// A node joins the last node of a job, and their link stalls before the model has crossed it. Each
-// is half of the members, so either could remove the other.
+// A node joins the only remaining node of a job, and their link stalls before the model has been
+// transferred. Each is half of the members, so either could remove the other.
 TEST(Swarm, A_new_node_does_not_remove_the_only_node_that_has_the_model) {
-  Yard yard;
-  const Outcome outcome = yard.run(random_trial(1507));
-  EXPECT_EQ(outcome.wrong, "");
+  TrialRunner runner;
+  const Outcome outcome = runner.run(random_trial(1507));
+  EXPECT_EQ(outcome.error, "");
   EXPECT_TRUE(outcome.fenced_nodes.contains(NodeId{0}));  // the new node
   EXPECT_FALSE(outcome.lost);
 }
 
 // The last member stops while a node is joining, and that node's connection is never closed.
 TEST(Swarm, A_joining_node_does_not_wait_forever_for_a_leader_that_has_gone) {
-  Yard yard;
-  EXPECT_EQ(yard.run(random_trial(4268)).wrong, "");
+  TrialRunner runner;
+  EXPECT_EQ(runner.run(random_trial(4268)).error, "");
 }
 
-// Nodes 2 and 3 are killed while their links to node 1 are down, and so is the leader. Their new
-// processes contact only the leader's, so node 1 must find out by itself that the old ones are
-// gone.
+// Nodes 2 and 3 are killed while their links to node 1 are down, and the leader is killed too.
+// Their new processes contact only the leader's new process, so node 1 must find out by itself that
+// the old ones are gone.
 TEST(Swarm, The_last_node_continues_when_it_finds_that_the_others_were_replaced) {
-  Yard yard;
-  const Outcome outcome = yard.run(random_trial(20532));
-  EXPECT_EQ(outcome.wrong, "");
+  TrialRunner runner;
+  const Outcome outcome = runner.run(random_trial(20532));
+  EXPECT_EQ(outcome.error, "");
   EXPECT_FALSE(outcome.lost);
 }
 
 // The membership changes after the replicas were averaged at the end of an epoch, but before that
 // end is recorded. When the workers repeat the operation, their replicas no longer differ.
 TEST(Swarm, An_epoch_counts_its_examples_although_its_end_is_repeated) {
-  Yard yard;
-  EXPECT_EQ(yard.run(random_trial(22186)).wrong, "");
+  TrialRunner runner;
+  EXPECT_EQ(runner.run(random_trial(22186)).error, "");
 }
 
 TEST(SlowSwarm, A_large_job_is_done_right_whatever_happens_to_its_nodes) {
-  Yard yard;
+  TrialRunner runner;
   const auto nodes = flag("--nodes=");
   const Seeds todo = seeds(2, 7);
   for (const uint64_t seed : todo) {
     Trial trial = random_trial(seed, nodes ? static_cast<uint32_t>(std::atoi(nodes->data())) : 64);
-    trial.aloud = todo.size() == 1;
-    const Clock clock;
-    EXPECT_EQ(what_went_wrong(trial, yard), "") << to_string(trial) << "\n" << replay(seed);
+    trial.verbose = todo.size() == 1;
+    const Stopwatch stopwatch;
+    EXPECT_EQ(run_and_check(trial, runner), "") << to_string(trial) << "\n" << replay(seed);
     std::printf("  seed %lu, %s under %s: %.1f s\n", seed, trial.model.c_str(),
-                trial.scheme.c_str(), clock.seconds());
+                trial.scheme.c_str(), stopwatch.seconds());
     std::fflush(stdout);
   }
 }
 
-// The loss of a run with faults is judged by that of one run without faults. That says something
+// The loss of a run with faults is compared with that of one run without faults. This is meaningful
 // only if the latter hardly depends on the timing of the messages, which the seed determines.
-TEST(SlowSwarm, A_large_job_without_faults_learns_alike_under_every_timing) {
-  Yard yard;
+TEST(SlowSwarm, A_large_job_without_faults_reaches_a_similar_loss_under_any_timing) {
+  TrialRunner runner;
   std::vector<double> losses;
   for (uint64_t seed = 2; seed <= 8; seed += 2) {
-    losses.push_back(yard.calm_loss(
+    losses.push_back(runner.fault_free_loss(
         {.seed = seed, .scheme = "bsp", .placement = "replicate", .copies = 2, .nodes = 64}));
   }
   EXPECT_LT(std::ranges::max(losses), kToleratedLossRatio * std::ranges::min(losses));
 }
 
-// A leave starts the first move. The ledger finds each loss that no node has said.
-TEST(SlowSwarm, A_death_while_rows_move_costs_only_rows_of_which_both_holders_died) {
-  Yard yard;
+// A node that leaves starts the first migration of rows. The ledger detects any loss of rows that
+// no node has reported.
+TEST(SlowSwarm, A_failure_during_migration_loses_rows_only_if_owner_and_backup_both_fail) {
+  TrialRunner runner;
   const Seeds todo = seeds(100, 340);
-  uint64_t in_moves = 0, with_loss = 0;
+  uint64_t during_migration = 0, jobs_with_lost_rows = 0;
   for (const uint64_t seed : todo) {
-    const std::string again = replay(seed);
+    const std::string replay_command = replay(seed);
     Trial trial = counting_trial(2 * seed + 1);
-    draw_level(trial);
+    draw_api_level(trial);
     trial.nodes = 5;
-    trial.aloud = todo.size() == 1;
+    trial.verbose = todo.size() == 1;
     Random random(seed);
-    const auto any = [&] { return NodeId{static_cast<uint32_t>(random.below(trial.nodes))}; };
-    trial.faults = {sim::leave(Instant{milliseconds(100).ns}, any())};
-    trial.kills_in_moves = 1 + seed % 3;
+    const auto random_node = [&] {
+      return NodeId{static_cast<uint32_t>(random.below(trial.nodes))};
+    };
+    trial.faults = {sim::leave(Instant{milliseconds(100).ns}, random_node())};
+    trial.kills_during_migration = 1 + seed % 3;
     if (random.chance(0.5))
-      trial.faults.push_back(sim::kill(Instant{seconds(random.uniform(0, 1)).ns}, any()));
-    const Outcome outcome = yard.run(trial);
-    EXPECT_EQ(outcome.wrong + rows_missed(trial, outcome), "") << to_string(trial) << "\n" << again;
-    in_moves += outcome.deaths_in_moves, with_loss += outcome.rows_lost > 0;
+      trial.faults.push_back(sim::kill(Instant{seconds(random.uniform(0, 1)).ns}, random_node()));
+    const Outcome outcome = runner.run(trial);
+    EXPECT_EQ(outcome.error + lost_rows_error(trial, outcome), "") << to_string(trial) << "\n"
+                                                                   << replay_command;
+    during_migration += outcome.failures_during_migration,
+        jobs_with_lost_rows += outcome.rows_lost > 0;
   }
-  Sum::line("deaths while rows move", in_moves), Sum::line("jobs that lost rows", with_loss);
-  EXPECT_GE(in_moves, todo.size() / 2);
+  Statistics::print_line("kills during migration", during_migration),
+      Statistics::print_line("jobs that lost rows", jobs_with_lost_rows);
+  EXPECT_GE(during_migration, todo.size() / 2);
 }
 
 TEST(Swarm, Lent_rows_are_found_again_whatever_happens_to_the_nodes) {
-  Yard yard;
+  TrialRunner runner;
   const Seeds todo = seeds(20, 700);
   for (const uint64_t seed : todo) {
     Trial trial = random_trial(seed);
-    if (trial.counts()) continue;
+    if (trial.is_counting()) continue;
     trial.rotate();
-    trial.aloud = todo.size() == 1;
-    Outcome outcome = yard.run(trial);
-    if (outcome.wrong.empty()) outcome.wrong = unlearnt(trial, outcome, yard);
-    ASSERT_EQ(outcome.wrong, "") << to_string(trial) << "\n" << replay(seed);
+    trial.verbose = todo.size() == 1;
+    Outcome outcome = runner.run(trial);
+    if (outcome.error.empty()) outcome.error = convergence_error(trial, outcome, runner);
+    ASSERT_EQ(outcome.error, "") << to_string(trial) << "\n" << replay(seed);
   }
 }
 
-// Many deaths and a long run need no more memory than few and a short one.
-TEST(SlowSwarm, What_is_remembered_is_bounded_however_many_die) {
-  Yard yard;
+// Compares a long run with many failures to a short run with few.
+TEST(SlowSwarm, The_update_log_and_the_directory_stay_bounded_over_many_failures) {
+  TrialRunner runner;
   for (const auto& [scheme, placement] : std::vector<std::pair<const char*, const char*>>{
            {"bsp", "static"}, {"ssp(2)", "relocate"}, {"essp(2)", "nups"}, {"async", "intent"}}) {
-    TableStateMachine::Bookkeeping most[2];
+    TableStateMachine::Bookkeeping peak[2];
     for (const bool longer : {false, true}) {
       Trial trial = counting_trial(1);
       trial.scheme = scheme, trial.placement = placement;
@@ -270,17 +279,17 @@ TEST(SlowSwarm, What_is_remembered_is_bounded_however_many_die) {
       for (uint32_t i = 0; i < (longer ? 20u : 2u); ++i) {
         trial.faults.push_back(sim::kill(Instant{milliseconds(500 + 900 * i).ns}, NodeId{i % 4}));
       }
-      trial.back_after = milliseconds(100);
-      const Outcome outcome = yard.run(trial);
-      ASSERT_EQ(outcome.wrong, "");
-      most[longer] = outcome.bookkeeping;
+      trial.restart_delay = milliseconds(100);
+      const Outcome outcome = runner.run(trial);
+      ASSERT_EQ(outcome.error, "");
+      peak[longer] = outcome.bookkeeping;
       EXPECT_EQ(outcome.faults.at(sim::Fault::Kind::kill), trial.faults.size());
     }
-    // Never more than the table itself.
-    EXPECT_LE(most[1].log_bytes, kCountedRows * kCountedLives * sizeof(float));
-    EXPECT_LE(most[1].log_bytes, 2 * most[0].log_bytes);
-    // Rows become hot only in the longer run, so the shorter one is no measure for this.
-    EXPECT_LE(most[1].directory_entries, kCountedRows);
+    // The log is never larger than the table itself.
+    EXPECT_LE(peak[1].log_bytes, kCountedRows * kCountedProcesses * sizeof(float));
+    EXPECT_LE(peak[1].log_bytes, 2 * peak[0].log_bytes);
+    // Rows become hot only in the longer run, so the shorter one is no baseline for the directory.
+    EXPECT_LE(peak[1].directory_entries, kCountedRows);
   }
 }
 
@@ -289,7 +298,7 @@ TEST(SlowSwarm, What_is_remembered_is_bounded_however_many_die) {
 Trial leaving_trial(uint64_t seed) {
   Trial trial = random_trial(seed);
   trial.copies = 1;
-  trial.be_calm();
+  trial.remove_faults();
   Random random(mix(seed, 0x6c65617665));
   for (int i = 0; i < 6; ++i) {
     const Instant at{static_cast<int64_t>(random.uniform(0.2e9, 6e9))};
@@ -301,68 +310,68 @@ Trial leaving_trial(uint64_t seed) {
   return trial;
 }
 
-TEST(SlowSwarm, Nothing_is_lost_when_nodes_leave_and_come) {
-  Yard yard;
-  Sum sum;
+TEST(SlowSwarm, No_rows_are_lost_when_nodes_leave_gracefully_and_rejoin) {
+  TrialRunner runner;
+  Statistics stats;
   uint64_t left = 0;
   const Seeds todo = seeds(200, 200);
   for (const uint64_t seed : todo) {
-    const std::string again = replay(seed);
+    const std::string replay_command = replay(seed);
     Trial trial = leaving_trial(seed);
-    trial.aloud = todo.size() == 1;
-    const Outcome outcome = yard.run(trial);
-    sum.add(outcome);
-    sum.copying += trial.copying;
+    trial.verbose = todo.size() == 1;
+    const Outcome outcome = runner.run(trial);
+    stats.add(outcome);
+    stats.copying += trial.copying;
     left += outcome.left;
-    SCOPED_TRACE(to_string(trial) + "\n" + again);
-    EXPECT_EQ(outcome.wrong, "");
+    SCOPED_TRACE(to_string(trial) + "\n" + replay_command);
+    EXPECT_EQ(outcome.error, "");
     EXPECT_EQ(outcome.rows_lost, 0u);
     EXPECT_EQ(outcome.fenced, 0u);
     if (!outcome.lost) {
-      EXPECT_EQ(unlearnt(trial, outcome, yard), "");
+      EXPECT_EQ(convergence_error(trial, outcome, runner), "");
     }
   }
-  sum.print();
+  stats.print();
   if (todo.size() < 100) return;
   EXPECT_GT(left, 200u);
-  EXPECT_LT(sum.lost, 20u);
+  EXPECT_LT(stats.lost, 20u);
 }
 
-TEST(Swarm, A_node_that_leaves_and_hands_nothing_over_is_caught) {
-  Yard yard;
+TEST(Swarm, A_node_that_leaves_without_handing_over_its_state_is_caught) {
+  TrialRunner runner;
   for (uint64_t seed = 1; seed <= 20; ++seed) {
     Trial trial = leaving_trial(seed);
     trial.sabotage = ClusterSabotage::leaves_at_once;
-    const Outcome outcome = yard.run(trial);
-    if (outcome.rows_lost > 0 || !outcome.wrong.empty()) return;
+    const Outcome outcome = runner.run(trial);
+    if (outcome.rows_lost > 0 || !outcome.error.empty()) return;
   }
-  FAIL() << "nobody missed what it had";
+  FAIL() << "no seed lost rows or failed a check";
 }
 
-// Deliberate defects must be noticed soon.
+// Returns the first seed with which the deliberate defect is detected, or 0 if none of 300 is.
 uint64_t seeds_until_caught(const std::function<void(Trial&)>& sabotage) {
-  Yard yard;
+  TrialRunner runner;
   for (uint64_t seed = 1; seed <= 300; ++seed) {
     Trial trial = random_trial(seed);
     sabotage(trial);
-    const Outcome outcome = yard.run(trial);
-    const std::string wrong = outcome.wrong + rows_missed(trial, outcome);
-    if (wrong.empty()) continue;
-    std::printf("seed %llu: %s\n", static_cast<unsigned long long>(seed), wrong.c_str());
+    const Outcome outcome = runner.run(trial);
+    const std::string error = outcome.error + lost_rows_error(trial, outcome);
+    if (error.empty()) continue;
+    std::printf("seed %llu: %s\n", static_cast<unsigned long long>(seed), error.c_str());
     return seed;
   }
   return 0;
 }
 
-TEST(SlowSwarm, A_leader_that_deals_out_again_what_was_done_is_caught) {
+TEST(SlowSwarm, A_leader_that_assigns_finished_blocks_again_is_caught) {
   EXPECT_GT(seeds_until_caught([](Trial& t) { t.sabotage = ClusterSabotage::assigns_again; }), 0u);
 }
 
-TEST(SlowSwarm, A_deputy_that_forgets_what_it_is_told_is_caught) {
+TEST(SlowSwarm, A_deputy_that_ignores_reports_of_finished_blocks_is_caught) {
   EXPECT_GT(seeds_until_caught([](Trial& t) { t.sabotage = ClusterSabotage::deputy_forgets; }), 0u);
 }
 
-TEST(SlowSwarm, A_leader_that_does_not_hear_before_it_knows_that_it_leads_is_caught) {
+TEST(SlowSwarm, A_leader_that_drops_requests_sent_before_it_took_over_is_caught) {
   EXPECT_GT(seeds_until_caught([](Trial& t) { t.sabotage = ClusterSabotage::deaf_until_it_leads; }),
             0u);
 }
@@ -400,29 +409,31 @@ TEST(Swarm, A_job_with_one_copy_that_should_have_two_is_caught) {
   }
 }
 
-TEST(Swarm, A_throw_may_end_the_job_only_where_nobody_else_is_left_in_the_view) {
-  for (const bool last : {true, false}) {
+TEST(Swarm, An_exception_may_end_the_job_only_if_no_other_member_is_left) {
+  for (const bool is_last_member : {true, false}) {
     Watch watch(1, 1);
     watch.expect_throws_of(NodeId{0});
     Membership membership{Generation{1}, {}};
     for (uint32_t n = 0; n < 2; ++n) {
-      const uint64_t instance = watch.born(NodeId{n}).instance;
+      const uint64_t instance = watch.add_process(NodeId{n}).instance;
       membership.members.push_back({NodeId{n}, "sim:0", 1, WorkerId{n}, instance});
     }
     for (uint32_t n = 0; n < 2; ++n) {
-      watch.heard(watch.life(NodeId{n}), MembershipChanged{membership});
-      watch.heard(watch.life(NodeId{n}), JobStarted{});
+      watch.handle_notice(watch.latest_process(NodeId{n}), MembershipChanged{membership});
+      watch.handle_notice(watch.latest_process(NodeId{n}), JobStarted{});
     }
     membership.generation = Generation{2};
-    if (last) membership.members.pop_back();  // node 1 is frozen, and knows nothing of it
-    watch.heard(watch.life(NodeId{0}), MembershipChanged{membership});
-    watch.heard(watch.life(NodeId{0}), JobOver{false, "step 2 throws, as --throw asks"});
-    EXPECT_EQ(watch.wrong().empty(), last) << watch.wrong();
-    EXPECT_EQ(watch.given_up(), last);
+    // Node 1 is frozen, and does not learn that it has been removed.
+    if (is_last_member) membership.members.pop_back();
+    watch.handle_notice(watch.latest_process(NodeId{0}), MembershipChanged{membership});
+    watch.handle_notice(watch.latest_process(NodeId{0}),
+                        JobOver{false, "step 2 throws, as --throw asks"});
+    EXPECT_EQ(watch.error().empty(), is_last_member) << watch.error();
+    EXPECT_EQ(watch.given_up(), is_last_member);
   }
 }
 
-// Nothing happens to it but what a test adds.
+// A trial without faults, to which a test adds its own.
 Trial small_trial(uint32_t nodes) {
   Trial trial;
   trial.scheme = "gossip";
@@ -432,43 +443,45 @@ Trial small_trial(uint32_t nodes) {
 
 Instant at(Duration time) { return Instant{} + time; }
 
-// The store is away, so who throws still counts on node 1, which was killed, and goes alone. Then
-// the view is forgotten, and one node is missing to begin anew.
-TEST(Swarm, A_job_is_lost_when_only_newcomers_are_left_and_a_node_stays_away) {
+// The store is unavailable, so the node that throws still takes the killed node 1 for a member, and
+// exits without ending the job. Then the store loses the membership. The job cannot start from
+// scratch, because the node that threw is never restarted.
+TEST(Swarm, A_job_is_lost_when_only_new_processes_remain_and_one_node_never_returns) {
   for (const uint32_t thrower : {0u, 2u}) {
     Trial trial = small_trial(3);
     trial.faults = {sim::store_away(at(milliseconds(300)), seconds(4)),
                     sim::kill(at(milliseconds(500)), NodeId{1}),
                     sim::kill(at(milliseconds(600)), NodeId{2 - thrower}),
                     sim::store_forgets(at(milliseconds(700)))};
-    trial.back_after = milliseconds(50);
+    trial.restart_delay = milliseconds(50);
     trial.throwing_node = thrower, trial.throwing_step = 5;  // soon after both kills
-    const Outcome outcome = Yard().run(trial);
-    EXPECT_EQ(outcome.wrong, "");
+    const Outcome outcome = TrialRunner().run(trial);
+    EXPECT_EQ(outcome.error, "");
     EXPECT_TRUE(outcome.lost);
   }
 }
 
-TEST(Swarm, A_leaving_node_that_has_fallen_behind_does_not_depose_members_that_are_frozen) {
+TEST(Swarm, A_leaving_node_that_has_fallen_behind_does_not_remove_frozen_members) {
   Trial trial = small_trial(3);
   trial.model = "linear", trial.scheme = "async", trial.placement = "static", trial.copies = 2;
-  ASSERT_TRUE(trial.large());
+  ASSERT_TRUE(trial.has_large_tables());
   trial.faults = {sim::leave(at(milliseconds(20)), NodeId{1}),
                   sim::freeze(at(milliseconds(600)), NodeId{0}, seconds(4)),
                   sim::freeze(at(milliseconds(600)), NodeId{2}, seconds(4))};
-  const Outcome outcome = Yard().run(trial);
-  EXPECT_EQ(outcome.wrong, "");
+  const Outcome outcome = TrialRunner().run(trial);
+  EXPECT_EQ(outcome.error, "");
   EXPECT_FALSE(outcome.lost);
   EXPECT_EQ(outcome.rows_lost, 0u);
 }
 
-// Else the world ends before anybody comes again: one that has thrown does not count as alive.
-TEST(Swarm, When_all_die_the_last_one_is_one_that_was_at_work) {
+// A node that has thrown an exception no longer runs. If it were chosen as the last one to kill,
+// the simulation would end before any node restarts.
+TEST(Swarm, When_all_nodes_fail_the_last_one_killed_is_a_node_that_was_still_running) {
   Trial trial = small_trial(3);
   trial.throwing_node = 2, trial.throwing_step = 2;
-  trial.all_die = at(seconds(2));
-  const Outcome outcome = Yard().run(trial);
-  EXPECT_EQ(outcome.wrong, "");
+  trial.all_fail_at = at(seconds(2));
+  const Outcome outcome = TrialRunner().run(trial);
+  EXPECT_EQ(outcome.error, "");
   EXPECT_FALSE(outcome.lost);
 }
 
@@ -481,15 +494,15 @@ TEST(Swarm, There_are_blocks_of_data_for_several_workers) {
   }
 }
 
-TEST(SlowSwarm, Rows_without_backups_are_learnt_as_well_as_rows_with_them) {
-  Yard yard;
+TEST(SlowSwarm, Training_without_backups_reaches_about_the_same_loss_as_with_them) {
+  TrialRunner runner;
   Trial trial = small_trial(5);
   trial.scheme = "async", trial.placement = "replicate";
   double loss[2] = {};
   for (trial.seed = 1; trial.seed <= 10; ++trial.seed) {
     for (trial.copies = 1; trial.copies <= 2; ++trial.copies) {
-      const Outcome outcome = yard.run(trial);
-      ASSERT_EQ(outcome.wrong, "");
+      const Outcome outcome = runner.run(trial);
+      ASSERT_EQ(outcome.error, "");
       loss[trial.copies - 1] += outcome.loss;
     }
   }
@@ -497,51 +510,52 @@ TEST(SlowSwarm, Rows_without_backups_are_learnt_as_well_as_rows_with_them) {
 }
 
 TEST(SlowSwarm, A_job_that_grows_learns_like_one_that_began_with_as_many_replicas) {
-  Yard yard;
-  Trial grows = small_trial(2), large = small_trial(4);
-  grows.topology = large.topology = "complete";
-  grows.newcomers = 2;
+  TrialRunner runner;
+  Trial growing = small_trial(2), large = small_trial(4);
+  growing.topology = large.topology = "complete";
+  growing.joining_nodes = 2;
   for (const uint32_t n : {2U, 3U}) {
-    grows.faults.push_back(sim::restart(at(milliseconds(10)), NodeId{n}));
+    growing.faults.push_back(sim::restart(at(milliseconds(10)), NodeId{n}));
   }
-  double of_grown = 0, of_large = 0, of_small = 0;
+  double grown_loss = 0, large_loss = 0, small_loss = 0;
   for (uint64_t seed = 1; seed <= 10; ++seed) {
-    grows.seed = large.seed = seed;
-    const Outcome outcome = yard.run(grows);
-    EXPECT_EQ(outcome.wrong + unlearnt(grows, outcome, yard), "");
-    of_grown += outcome.loss, of_large += yard.calm_loss(large), of_small += yard.calm_loss(grows);
+    growing.seed = large.seed = seed;
+    const Outcome outcome = runner.run(growing);
+    EXPECT_EQ(outcome.error + convergence_error(growing, outcome, runner), "");
+    grown_loss += outcome.loss, large_loss += runner.fault_free_loss(large),
+        small_loss += runner.fault_free_loss(growing);
   }
-  EXPECT_LT(of_grown, 1.15 * of_large);
-  EXPECT_GT(of_large, 1.4 * of_small);  // so the small job is no measure for it
+  EXPECT_LT(grown_loss, 1.15 * large_loss);
+  EXPECT_GT(large_loss, 1.4 * small_loss);  // so the small job would be the wrong baseline
 }
 
-TEST(Swarm, A_calm_run_does_not_depend_on_what_ran_before) {
+TEST(Swarm, The_fault_free_loss_does_not_depend_on_earlier_trials) {
   const Trial trial = small_trial(5);
   Trial other = trial;
   other.seed = 2, other.compress = "quantise(4)";
-  Yard yard;
-  EXPECT_NE(yard.calm_loss(other), yard.calm_loss(trial));
-  EXPECT_EQ(yard.calm_loss(trial), Yard().calm_loss(trial));
+  TrialRunner runner;
+  EXPECT_NE(runner.fault_free_loss(other), runner.fault_free_loss(trial));
+  EXPECT_EQ(runner.fault_free_loss(trial), TrialRunner().fault_free_loss(trial));
 }
 
-TEST(Swarm, The_ledger_knows_what_must_be_in_a_row) {
+TEST(Swarm, The_ledger_accepts_only_counts_that_match_the_recorded_updates) {
   using enum Ledger::Presence;
   Ledger ledger;
   const Key row{3};
   for (const int ms : {10, 20, 30}) ledger.added(1, row, Instant{milliseconds(ms).ns});
-  const Instant safe{milliseconds(25).ns};
-  const auto wrong = [&](float value, Ledger::Presence p) {
-    return !ledger.check(1, row, value, p, safe).empty();
+  const Instant durable_before{milliseconds(25).ns};
+  const auto rejects = [&](float value, Ledger::Presence p) {
+    return !ledger.check(1, row, value, p, durable_before).empty();
   };
-  EXPECT_FALSE(wrong(3, here));
-  EXPECT_TRUE(wrong(2, here));
-  EXPECT_TRUE(wrong(4, unheard_of));
-  EXPECT_TRUE(wrong(2.5F, unheard_of));
-  EXPECT_FALSE(wrong(0, unheard_of));
-  EXPECT_TRUE(wrong(1, gone));
-  EXPECT_FALSE(wrong(2, gone));
-  EXPECT_FALSE(wrong(3, gone));
-  EXPECT_TRUE(wrong(2, gone)) << "what was seen of the dead must stay";
+  EXPECT_FALSE(rejects(3, member));
+  EXPECT_TRUE(rejects(2, member));
+  EXPECT_TRUE(rejects(4, unknown));
+  EXPECT_TRUE(rejects(2.5F, unknown));
+  EXPECT_FALSE(rejects(0, unknown));
+  EXPECT_TRUE(rejects(1, failed));
+  EXPECT_FALSE(rejects(2, failed));
+  EXPECT_FALSE(rejects(3, failed));
+  EXPECT_TRUE(rejects(2, failed)) << "the count of a failed process must not decrease";
 }
 
 }  // namespace

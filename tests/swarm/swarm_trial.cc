@@ -9,18 +9,18 @@
 namespace hemiola::swarm {
 namespace {
 
-constexpr const char* kTables[] = {"bsp", "bsp strict", "ssp(2)", "essp(2)", "async"};
+constexpr const char* kTableSchemes[] = {"bsp", "bsp strict", "ssp(2)", "essp(2)", "async"};
 constexpr const char* kPlacements[] = {"static", "relocate", "replicate",
                                        "nups",   "nups(4)",  "intent"};
-constexpr const char* kAverages[] = {"allreduce", "merge",   "outer(3)",  "groups(2, 2)",
-                                     "gossip",    "pushsum", "consensus", "backup_workers"};
-constexpr const char* kGraphs[] = {"ring", "torus", "complete", "star", "tree"};
+constexpr const char* kAveragingSchemes[] = {"allreduce", "merge",   "outer(3)",  "groups(2, 2)",
+                                             "gossip",    "pushsum", "consensus", "backup_workers"};
+constexpr const char* kTopologies[] = {"ring", "torus", "complete", "star", "tree"};
 constexpr const char* kRowCodecs[] = {"bf16", "quantise(8)", "quantise(4)"};
 constexpr const char* kCodecs[] = {"bf16", "quantise(4)", "topk(0.2)"};
 
-void draw_tables(Trial& trial, Random& random) {
+void draw_table_scheme(Trial& trial, Random& random) {
   const auto pick = [&](const auto& list) { return list[random.below(std::size(list))]; };
-  trial.scheme = pick(kTables);
+  trial.scheme = pick(kTableSchemes);
   const bool strict = trial.scheme == "bsp strict";
   if (!strict) trial.placement = pick(kPlacements);
   if (!strict && random.chance(0.2)) trial.compress = pick(kRowCodecs);
@@ -29,37 +29,37 @@ void draw_tables(Trial& trial, Random& random) {
 void draw_scheme(Trial& trial, Random& random) {
   const auto pick = [&](const auto& list) { return list[random.below(std::size(list))]; };
   if (random.chance(0.5)) {
-    draw_tables(trial, random);
+    draw_table_scheme(trial, random);
     trial.copies = static_cast<uint32_t>(1 + random.below(2));
     return;
   }
-  trial.scheme = pick(kAverages);
-  // It shares the draws of "outer", so that recorded seeds keep their other choices.
+  trial.scheme = pick(kAveragingSchemes);
+  // "diloco" shares the draws of "outer", so that recorded seeds keep their other choices.
   if (trial.scheme == "outer(3)" && trial.seed % 2 == 1) trial.scheme = "diloco(3)";
-  const bool of_graph = trial.scheme == "gossip" || trial.scheme == "consensus";
-  if (of_graph && random.chance(0.5)) trial.topology = pick(kGraphs);
+  const bool uses_topology = trial.scheme == "gossip" || trial.scheme == "consensus";
+  if (uses_topology && random.chance(0.5)) trial.topology = pick(kTopologies);
   const bool groups = trial.scheme == "groups(2, 2)";
   // These numbers are unused. They are drawn so that recorded seeds keep their other choices.
-  const bool draws = groups || trial.scheme == "gossip" || trial.scheme == "backup_workers";
-  if (draws && random.chance(0.4)) random.below(4);
-  const bool packs = !groups && trial.scheme != "pushsum";
-  if (packs && random.chance(0.2)) trial.compress = pick(kCodecs);
+  const bool draws_unused = groups || trial.scheme == "gossip" || trial.scheme == "backup_workers";
+  if (draws_unused && random.chance(0.4)) random.below(4);
+  const bool can_compress = !groups && trial.scheme != "pushsum";
+  if (can_compress && random.chance(0.2)) trial.compress = pick(kCodecs);
   if (trial.scheme == "merge") trial.compress = "none";
 }
 
 // Uses its own random numbers, so that everything else stays the same for a seed.
-void draw_leavings(Trial& trial) {
+void draw_leave_requests(Trial& trial) {
   Random random(mix(trial.seed, 0x6c65617665));
-  const uint64_t leavings = random.chance(0.4) ? random.below(4) : 0;
-  for (uint64_t i = 0; i < leavings; ++i) {
+  const uint64_t requests = random.chance(0.4) ? random.below(4) : 0;
+  for (uint64_t i = 0; i < requests; ++i) {
     const NodeId node{static_cast<uint32_t>(random.below(trial.nodes))};
     trial.faults.push_back(sim::leave(Instant{seconds(random.uniform(0, 12)).ns}, node));
   }
 }
 
-void draw_the_worst(Trial& trial) {
+void draw_total_failure_and_store_loss(Trial& trial) {
   Random random(mix(trial.seed, 0x776f727374));
-  if (random.chance(0.1)) trial.all_die = Instant{seconds(random.uniform(0, 8)).ns};
+  if (random.chance(0.1)) trial.all_fail_at = Instant{seconds(random.uniform(0, 8)).ns};
   if (random.chance(0.1)) {
     trial.faults.push_back(sim::store_forgets(Instant{seconds(random.uniform(0, 12)).ns}));
   }
@@ -77,7 +77,7 @@ void draw_partition(Trial& trial) {
   if (!random.chance(0.4)) return;
   const Instant at{seconds(random.uniform(0, 10)).ns};
   const Duration span = seconds(random.uniform(1, 15));
-  trial.partition = sim::random_partition(random, trial.nodes + trial.newcomers, at, span);
+  trial.partition = sim::random_partition(random, trial.nodes + trial.joining_nodes, at, span);
 }
 
 void draw_rotation(Trial& trial) {
@@ -106,29 +106,29 @@ void draw_faults(Trial& trial, Random& random) {
   o.kills = std::min(static_cast<uint32_t>(random.below(4)), trial.nodes);
   o.store_away = static_cast<uint32_t>(random.below(3) / 2);
   trial.faults = sim::swizzle(trial.seed, o);
-  trial.newcomers = static_cast<uint32_t>(random.below(6) / 2);
-  for (uint32_t n = 0; n < trial.newcomers; ++n) {
-    const NodeId newcomer{trial.nodes + n};
-    trial.faults.push_back(sim::restart(Instant{seconds(random.uniform(0, 12)).ns}, newcomer));
+  trial.joining_nodes = static_cast<uint32_t>(random.below(6) / 2);
+  for (uint32_t n = 0; n < trial.joining_nodes; ++n) {
+    const NodeId joining_node{trial.nodes + n};
+    trial.faults.push_back(sim::restart(Instant{seconds(random.uniform(0, 12)).ns}, joining_node));
   }
-  if (random.chance(0.5)) trial.ambushes = static_cast<uint32_t>(random.below(6));
-  trial.back_after = milliseconds(static_cast<int64_t>(200 + random.below(2000)));
+  if (random.chance(0.5)) trial.faults_during_changes = static_cast<uint32_t>(random.below(6));
+  trial.restart_delay = milliseconds(static_cast<int64_t>(200 + random.below(2000)));
 }
 
 }  // namespace
 
-void Trial::be_calm() {
+void Trial::remove_faults() {
   faults.clear();
   partition.reset();
-  ambushes = 0;
-  all_die.reset();
+  faults_during_changes = 0;
+  all_fail_at.reset();
   throwing_step = 0;
 }
 
 void Trial::use_copying_level() {
   if (placement == "rotate") return;
   copying = true;
-  if (!counts()) model = "regression";
+  if (!is_counting()) model = "regression";
 }
 
 void Trial::rotate() {
@@ -141,12 +141,13 @@ void Trial::rotate() {
 }
 
 bool Trial::averages() const {
-  return std::find(std::begin(kTables), std::end(kTables), scheme) == std::end(kTables);
+  return std::find(std::begin(kTableSchemes), std::end(kTableSchemes), scheme) ==
+         std::end(kTableSchemes);
 }
 
-void draw_level(Trial& trial) {
+void draw_api_level(Trial& trial) {
   Random random(mix(trial.seed, 0x6c6576656c));
-  if (random.chance(trial.counts() ? 0.5 : 0.25)) trial.use_copying_level();
+  if (random.chance(trial.is_counting() ? 0.5 : 0.25)) trial.use_copying_level();
 }
 
 Trial counting_trial(uint64_t seed, uint32_t nodes) {
@@ -157,8 +158,8 @@ Trial counting_trial(uint64_t seed, uint32_t nodes) {
   trial.nodes = static_cast<uint32_t>(2 + random.below(4));
   if (nodes > 0) trial.nodes = nodes;
   trial.workers = static_cast<uint32_t>(1 + random.below(2));
-  draw_tables(trial, random);
-  trial.compress = "none";  // codecs would not keep whole numbers
+  draw_table_scheme(trial, random);
+  trial.compress = "none";  // compression would not preserve the exact counts
   trial.copies = 2;
   sim::SwizzleOptions o;
   o.nodes = trial.nodes;
@@ -167,8 +168,8 @@ Trial counting_trial(uint64_t seed, uint32_t nodes) {
   o.drops = o.cuts = o.freezes = o.slows = false;
   o.kills = std::min(static_cast<uint32_t>(1 + random.below(4)), trial.nodes);
   trial.faults = sim::swizzle(trial.seed, o);
-  trial.back_after = milliseconds(static_cast<int64_t>(20 + random.below(2000)));
-  draw_leavings(trial);
+  trial.restart_delay = milliseconds(static_cast<int64_t>(20 + random.below(2000)));
+  draw_leave_requests(trial);
   draw_storage(trial);
   return trial;
 }
@@ -176,7 +177,7 @@ Trial counting_trial(uint64_t seed, uint32_t nodes) {
 Trial partition_trial(uint64_t seed, uint32_t nodes) {
   Random random(mix(seed, 0x73706c6974));
   Trial trial = counting_trial(seed);
-  trial.be_calm();
+  trial.remove_faults();
   trial.nodes = static_cast<uint32_t>(3 + random.below(4));
   if (nodes > 0) trial.nodes = nodes;
   const Instant at{seconds(random.uniform(0.01, 0.5)).ns};
@@ -187,7 +188,7 @@ Trial partition_trial(uint64_t seed, uint32_t nodes) {
 Trial random_trial(uint64_t seed, uint32_t nodes) {
   if (seed % 5 == 0) {
     Trial trial = counting_trial(seed, nodes);
-    draw_level(trial);
+    draw_api_level(trial);
     return trial;
   }
   Random random(mix(seed, 0x747269616c));
@@ -199,26 +200,26 @@ Trial random_trial(uint64_t seed, uint32_t nodes) {
   trial.workers = static_cast<uint32_t>(1 + random.below(2));
   draw_scheme(trial, random);
   draw_faults(trial, random);
-  draw_leavings(trial);
+  draw_leave_requests(trial);
   draw_storage(trial);
-  draw_the_worst(trial);
+  draw_total_failure_and_store_loss(trial);
   draw_throws(trial);
   draw_rotation(trial);
   draw_partition(trial);
-  draw_level(trial);
+  draw_api_level(trial);
   return trial;
 }
 
 std::string to_string(const Trial& t) {
   std::string text = t.model + (t.copying ? " by copying" : "") + " under " + t.scheme;
   if (!t.averages()) text += ", " + t.placement + ", copies " + std::to_string(t.copies);
-  if (!t.averages() && t.large()) text += ", large";
+  if (!t.averages() && t.has_large_tables()) text += ", large tables";
   if (!t.averages() && t.copying && t.sparse) text += ", sparse";
   if (!t.averages() && t.tiny_cache) text += ", tiny cache";
-  if (t.counts_as_large) text += ", heartbeats of a large job";
+  if (t.large_job_heartbeats) text += ", heartbeats of a large job";
   if (!t.topology.empty()) text += ", " + t.topology;
   if (t.compress != "none") text += ", " + t.compress;
-  text += ", " + std::to_string(t.nodes) + "+" + std::to_string(t.newcomers) + " nodes x " +
+  text += ", " + std::to_string(t.nodes) + "+" + std::to_string(t.joining_nodes) + " nodes x " +
           std::to_string(t.workers);
   for (const auto& fault : t.faults) text += "\n  " + sim::to_string(fault);
   if (t.partition) {
@@ -229,8 +230,10 @@ std::string to_string(const Trial& t) {
     text += "\n  workers of node " + std::to_string(t.throwing_node) + " throw at step " +
             std::to_string(t.throwing_step);
   }
-  if (t.all_die) text += "\n  all die at " + std::to_string(t.all_die->ns) + " ns";
-  if (t.ambushes > 0) text += "\n  and " + std::to_string(t.ambushes) + " while views change";
+  if (t.all_fail_at) text += "\n  all nodes fail at " + std::to_string(t.all_fail_at->ns) + " ns";
+  if (t.faults_during_changes > 0)
+    text +=
+        "\n  and " + std::to_string(t.faults_during_changes) + " faults during membership changes";
   return text;
 }
 
@@ -257,8 +260,9 @@ Job job_of(const Trial& trial) {
                           "data.nonzeros=5", "data.noise=0", "data.signal=3"}) {
       set(s);
     }
-    // So few features are in every step of every node. Without a bound on staleness such steps add
-    // up until training diverges: then the data are one block, and one worker has it.
+    // There are so few features that all nodes update mostly the same weights in every step.
+    // Without a bound on staleness these updates add up until training diverges, so under "async"
+    // the data form a single block, and only one worker trains.
     const bool bounded = trial.scheme != "async";
     for (const char* s : {bounded ? "data.examples=7000" : "data.examples=800",
                           bounded ? "train.batch_size=100" : "train.batch_size=16",
@@ -272,7 +276,7 @@ Job job_of(const Trial& trial) {
   set("train.epochs=" + std::to_string(trial.epochs));
   set("train.save=false");
   set("cluster.nodes=" + std::to_string(trial.nodes));
-  set("cluster.max_nodes=" + std::to_string(trial.nodes + trial.newcomers));
+  set("cluster.max_nodes=" + std::to_string(trial.nodes + trial.joining_nodes));
   set("cluster.workers=" + std::to_string(trial.workers));
   set("sync.scheme=" + trial.scheme);
   set("sync.compress=" + trial.compress);

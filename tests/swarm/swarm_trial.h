@@ -40,9 +40,9 @@ struct Trial {
   uint32_t nodes = 3;
   // Makes a job of three or more nodes send heartbeats as a large job does: normally only to and
   // from the leader, the node that coordinates the job (cluster/heartbeat_plan.h).
-  bool counts_as_large = false;
+  bool large_job_heartbeats = false;
   // Further nodes that join later. Each is started by an entry of the kind `restart` in `faults`.
-  uint32_t newcomers = 0;
+  uint32_t joining_nodes = 0;
   uint32_t workers = 1;  // on each node
   uint32_t epochs = 3;
   // The faults to inject. A node is only killed while another one has the job's *state*, which is
@@ -51,20 +51,20 @@ struct Trial {
   std::optional<sim::Partition> partition;  // a network partition, in addition to `faults`
   // Number of further faults (killed or suspended nodes, broken connections) that happen while the
   // membership changes, when the protocols are most vulnerable.
-  uint32_t ambushes = 0;
+  uint32_t faults_during_changes = 0;
   // In a counting trial: how many nodes are killed while rows are being copied between nodes in the
-  // background (see large()).
-  uint32_t kills_in_moves = 0;
+  // background (see has_large_tables()).
+  uint32_t kills_during_migration = 0;
   // At this time all nodes are killed in quick succession and restarted, so no process has the
   // job's state. Later the membership store (the service that records the job's nodes) loses its
   // record, which allows the job to be started again.
-  std::optional<Instant> all_die;
+  std::optional<Instant> all_fail_at;
   uint32_t throwing_node = 0;  // its workers throw an exception
   uint64_t throwing_step = 0;  // in this step; 0: never
   // A node that was killed, was removed from the job or has left is restarted after a random delay
   // of one to two times this. With 0 it is never restarted.
-  Duration back_after = seconds(1);
-  Duration patience = seconds(90);  // after the last fault the job must end within this time
+  Duration restart_delay = seconds(1);
+  Duration time_to_finish = seconds(90);  // after the last fault the job must end within this time
   // A deliberate defect in the protocol that manages the membership. Such defects show that the
   // test detects errors.
   ClusterSabotage sabotage = ClusterSabotage::none;
@@ -73,11 +73,11 @@ struct Trial {
   // failure. This flag is a deliberate defect: a table that must be exact is declared as an
   // ordinary one.
   bool omits_exact = false;
-  bool aloud = false;   // prints the nodes' log to standard output
-  bool traced = false;  // prints each event to standard error
+  bool verbose = false;  // prints the nodes' log to standard output
+  bool traced = false;   // prints each event to standard error
 
   // Removes all faults.
-  void be_calm();
+  void remove_faults();
   // Sets `copying` and a suitable model, unless the placement is "rotate", under which whole groups
   // of rows travel from node to node.
   void use_copying_level();
@@ -85,22 +85,22 @@ struct Trial {
 
   // Whether the size from which tables count as large is lowered, so that its tables' rows are
   // copied between nodes in the background while training continues.
-  bool large() const { return seed % 2 == 1; }
+  bool has_large_tables() const { return seed % 2 == 1; }
   bool has_many_nodes() const { return nodes > 16; }
   // The factor on the amount of data, which makes a job of many nodes last as long as a small one.
   uint32_t scale() const { return has_many_nodes() ? nodes / 4 : 1; }
-  bool counts() const { return model == "counts"; }
-  bool has_exact_table() const { return copying && counts() && placement == "static"; }
+  bool is_counting() const { return model == "counts"; }
+  bool has_exact_table() const { return copying && is_counting() && placement == "static"; }
   bool averages() const;  // whether workers average their own models and share no tables
 };
 
 // Decides at random whether the trial uses the copying level, and changes none of its other random
 // choices.
-void draw_level(Trial& trial);
+void draw_api_level(Trial& trial);
 // Draws a trial of any kind. For one seed in five it is a counting trial, whose model is "counts".
 // It has `nodes` nodes, or 2 to 5 if `nodes` is 0.
 Trial random_trial(uint64_t seed, uint32_t nodes = 0);
-// A counting trial with two copies of each row. Nodes die one after the other, each as soon
+// A counting trial with two copies of each row. Nodes fail one after the other, each as soon
 // as the job has recovered from the previous failure.
 Trial counting_trial(uint64_t seed, uint32_t nodes = 0);
 // A counting trial with two copies of each row, whose only fault is a partition of the network.

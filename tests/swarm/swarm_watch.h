@@ -24,7 +24,7 @@
 namespace hemiola::swarm {
 
 // What is known about one process. A node that is restarted has several, one after the other.
-struct Life {
+struct WatchedProcess {
   NodeId node;
   uint64_t instance = 0;     // numbers all processes of the job, from 1
   Membership membership;     // latest membership that it knows
@@ -34,11 +34,11 @@ struct Life {
   // keeps the model in its own memory, the workers run before the model arrives, so `started` does
   // not imply having a model.
   bool awaits_model = false;
-  bool over = false;              // its part in the job has ended, with or without an error
-  bool fenced = false;            // the others have expelled it while it was alive
-  std::optional<Instant> died{};  // when it was killed
-  bool asked_to_leave = false;    // the test has asked it to leave the job gracefully
-  bool left = false;              // it has done so
+  bool over = false;                   // its part in the job has ended, with or without an error
+  bool fenced = false;                 // the others have removed it while it was alive
+  std::optional<Instant> killed_at{};  // empty unless the test has killed it
+  bool asked_to_leave = false;         // the test has asked it to leave the job gracefully
+  bool left = false;                   // it has done so
 };
 
 class Watch {
@@ -46,22 +46,22 @@ class Watch {
   // The job should train for `epochs` epochs of `examples` examples each.
   Watch(uint32_t epochs, uint64_t examples) : epochs_(epochs), examples_(examples) {}
 
-  Life& born(NodeId node);  // registers a new process of the node
-  // The node's latest process.
-  Life& life(NodeId node) { return *now_.at(node.value); }
-  const Life& life(NodeId node) const { return *now_.at(node.value); }
-  const std::vector<std::unique_ptr<Life>>& lives() const { return lives_; }
+  WatchedProcess& add_process(NodeId node);  // registers a new process of the node
+  WatchedProcess& latest_process(NodeId node) { return *latest_.at(node.value); }
+  const WatchedProcess& latest_process(NodeId node) const { return *latest_.at(node.value); }
+  const std::vector<std::unique_ptr<WatchedProcess>>& processes() const { return processes_; }
   // Whether this very process, and not another one of its node, is in the membership.
-  static bool present(const Life& who, const Membership& membership);
+  static bool is_member(const WatchedProcess& process, const Membership& membership);
   // Returns a state machine that the test adds to the node to listen in on it. It passes each
-  // Notice, a message between the node's state machines such as a membership change, to heard().
-  std::unique_ptr<StateMachine> ear(Life& life);
+  // Notice, a message between the node's state machines such as a membership change, to
+  // handle_notice().
+  std::unique_ptr<StateMachine> make_listener(WatchedProcess& process);
   // Runs the worker's code `main`, and records the blocks that it is assigned and reports as done
   // through `port`, the worker's interface to its node.
-  void run(WorkerPort& port, Life& life, const std::function<void(WorkerPort&)>& main);
+  void run(WorkerPort& port, WatchedProcess& process, const std::function<void(WorkerPort&)>& main);
 
   // Describes the first check that has failed. It is empty if none has.
-  const std::string& wrong() const { return wrong_; }
+  const std::string& error() const { return error_; }
   bool finished() const { return finished_; }  // the job has reported its final results
   // The job shut down gracefully before its end, because only nodes remained that had been asked to
   // leave.
@@ -69,69 +69,70 @@ class Watch {
   // The job ended with an error that is justified, because no node that had trained remained.
   bool given_up() const { return given_up_; }
   // Declares that the test makes this node's workers throw an exception.
-  void expect_throws_of(NodeId node) { throwing_ = node; }
-  // Whether the job has ended for some node that was not expelled and did not leave. The test does
+  void expect_throws_of(NodeId node) { throwing_node_ = node; }
+  // Whether the job has ended for some node that was not removed and did not leave. The test does
   // not restart such a node, and without it the job cannot start again from scratch.
-  bool anyone_stays_away() const;
+  bool any_node_exited_for_good() const;
   // Whether any process that has trained is still running.
-  bool anyone_knows() const;
+  bool any_trained_process_runs() const;
   double first_loss() const { return first_loss_; }  // of the first epoch
   double loss() const { return loss_; }              // of the last epoch
   // The number of rows of parameters that nodes have set back to a checkpoint or to their initial
   // values, because all nodes that stored them had failed.
   uint64_t rows_lost() const { return rows_lost_; }
-  uint64_t views() const { return views_.size(); }  // the number of distinct memberships
-  std::function<void(Life&)> on_over;               // called when the job ends for a process
-  std::function<void()> on_membership;              // called before a new membership is checked
-  // Called whenever heard() gets a Notice from a process that knows a membership, unless the notice
-  // announces the end of the job. These notices mark the stages of a membership change, such as
-  // stopping the workers, connecting the nodes and starting the workers again.
-  std::function<void()> on_motion;
+  // The number of distinct memberships.
+  uint64_t membership_count() const { return memberships_.size(); }
+  std::function<void(WatchedProcess&)> on_over;  // called when the job ends for a process
+  std::function<void()> on_membership;           // called before a new membership is checked
+  // Called whenever handle_notice() gets a Notice from a process that knows a membership, unless
+  // the notice announces the end of the job. These notices mark the stages of a membership change,
+  // such as stopping the workers, connecting the nodes and starting the workers again.
+  std::function<void()> on_change_stage;
 
   // Forgets the history, because all processes have failed and the job starts from scratch.
-  void begin_anew();
+  void reset_history();
 
-  void say_wrong(const std::string& text);  // records an error, if it is the first
-  void heard(Life& life, const Notice& notice);
-  // The process has reported a block as done (block_told), or was assigned one (block_given).
-  void block_told(const Life& life, uint32_t pass, const BlockDone& done);
-  void block_given(const Life& life, uint32_t pass, uint32_t block);
+  void report_error(const std::string& text);  // records an error, if it is the first
+  void handle_notice(WatchedProcess& process, const Notice& notice);
+  // The process has reported a block as done, or was assigned one.
+  void block_reported(const WatchedProcess& process, uint32_t pass, const BlockDone& done);
+  void block_assigned(const WatchedProcess& process, uint32_t pass, uint32_t block);
 
   // Called by training code that loops over Run::blocks() and works on its own copies of the
   // parameters. A membership change never aborts a block of such code, so a block counts as done
   // once it begins. `epoch` serves as the number of the pass.
-  void block_begun(const Life& life, uint32_t epoch, uint32_t block);
+  void block_begun(const WatchedProcess& process, uint32_t epoch, uint32_t block);
   // Receives the events of all processes, and checks those that end an epoch or the job.
   void on_event(const RunEvent& event);
 
  private:
   // These two check the results of an epoch and of the whole job.
-  void epoch(const EpochRecord& record);
-  void finished(const RunFinished& result);
+  void check_epoch(const EpochRecord& record);
+  void check_result(const RunFinished& result);
   // Whether a process in this membership has trained and has the model.
-  bool anyone_has_worked(const Membership& membership) const;
-  // Whether a member other than the node `throwing_` has trained and is still running.
-  bool anyone_works() const;
+  bool any_member_has_model(const Membership& membership) const;
+  // Whether a member other than the node `throwing_node_` has trained and is still running.
+  bool any_other_member_runs() const;
   const uint32_t epochs_;
   const uint64_t examples_;
-  std::vector<std::unique_ptr<Life>> lives_;
-  std::map<uint32_t, Life*> now_;                     // the latest process of each node
-  std::map<uint32_t, std::vector<std::byte>> views_;  // encoded memberships, by generation
+  std::vector<std::unique_ptr<WatchedProcess>> processes_;
+  std::map<uint32_t, WatchedProcess*> latest_;              // the latest process of each node
+  std::map<uint32_t, std::vector<std::byte>> memberships_;  // encoded memberships, by generation
   // Which process has completed a block.
-  struct Done {
-    const Life* by = nullptr;
-    Generation under;  // the membership that it had then
+  struct Completion {
+    const WatchedProcess* by = nullptr;
+    Generation generation;  // the membership that it had then
   };
-  std::map<std::pair<uint32_t, uint32_t>, Done> done_;  // by pass and block
-  std::optional<NodeId> throwing_;                      // see expect_throws_of()
+  std::map<std::pair<uint32_t, uint32_t>, Completion> done_;  // by pass and block
+  std::optional<NodeId> throwing_node_;                       // see expect_throws_of()
   bool finished_ = false;
   bool early_ = false;
   bool given_up_ = false;
-  std::map<uint32_t, double> ended_;  // by epoch: when it ended, in seconds
+  std::map<uint32_t, double> epoch_end_times_;  // by epoch: when it ended, in seconds
   uint64_t rows_lost_ = 0;
   double first_loss_ = 0;
   double loss_ = 0;
-  std::string wrong_;
+  std::string error_;
 };
 
 }  // namespace hemiola::swarm

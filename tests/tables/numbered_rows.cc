@@ -10,7 +10,7 @@ namespace hemiola::oracle {
 namespace {
 
 constexpr uint64_t kSparseKeys = 2048;
-constexpr uint32_t kCrowdedPartitions = 5;
+constexpr uint32_t kCrowdedPartitions = 5;  // a third of the keys fall into these partitions
 
 std::vector<Key> make_sparse_keys() {
   std::vector<Key> keys = {Key{0}, Key{UINT64_MAX}};

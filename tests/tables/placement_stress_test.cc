@@ -1,5 +1,5 @@
-// Placements with real processes on Unix sockets: the four stress ideas of placement_storm.h with
-// every placement. Also runs under the thread sanitizer.
+// Checks the invariants (a) to (d) of placement_storm.h with real processes on Unix sockets, for
+// every placement that moves or replicates rows. These tests also run under the thread sanitizer.
 #include <gtest/gtest.h>
 
 #include "bench/support/processes.h"
@@ -41,14 +41,14 @@ void run(const Case& c, TableSetup setup,
   job.setup = std::move(setup);
   job.work = work;
   const auto figures = bench::try_run(job);
-  ASSERT_EQ(figures.size(), c.nodes) << "a node failed: its reason stands above";
+  ASSERT_EQ(figures.size(), c.nodes) << "a node failed: see its error message above";
   for (const auto& node : figures) EXPECT_GT(node[0], 0) << "nothing was checked";
 }
 
 class PlacementStress : public testing::TestWithParam<Case> {};
 
-// Ideas (b) and (c).
-TEST_P(PlacementStress, Monotone_pushes_are_never_seen_to_go_back_and_can_be_taken_back) {
+// Invariants (b) and (c).
+TEST_P(PlacementStress, Growing_values_never_shrink_and_subtraction_restores_the_initial_values) {
   const Case& c = GetParam();
   Storm storm;
   storm.seed = 11;
@@ -71,25 +71,25 @@ TEST_P(PlacementStress, Monotone_pushes_are_never_seen_to_go_back_and_can_be_tak
   });
 }
 
-// Idea (a): rows that nobody changes have the right values wherever they are.
+// Invariant (a): rows that no worker changes keep their initial values wherever they move.
 void read_and_move(WorkerPort& port, TableSet& tables, std::span<double> figures, uint32_t rounds) {
   Client client(tables, port);
   const TableSpec& spec = tables.options(TableId{0}).spec;
   Random random(mix(5, port.worker().value));
-  std::vector<float> right(spec.row_length), values;
+  std::vector<float> expected(spec.row_length), values;
   for (uint32_t round = 0; round < rounds; ++round) {
-    std::vector<Key> wanted, keys;
-    for (int i = 0; i < 20; ++i) wanted.push_back(Key{random.below(spec.rows)});
-    client.intend(TableId{0}, wanted, client.clock() + 1, client.clock() + 2);
+    std::vector<Key> intended, keys;
+    for (int i = 0; i < 20; ++i) intended.push_back(Key{random.below(spec.rows)});
+    client.intend(TableId{0}, intended, client.clock() + 1, client.clock() + 2);
     for (int i = 0; i < 10; ++i) {
-      keys.push_back(random.chance(0.5) ? wanted[random.below(wanted.size())]
+      keys.push_back(random.chance(0.5) ? intended[random.below(intended.size())]
                                         : Key{random.below(spec.rows)});
     }
     values.assign(keys.size() * spec.row_length, 0);
     client.pull(TableId{0}, keys, values);
     for (size_t i = 0; i < keys.size(); ++i) {
-      initialise_row(spec, keys[i], right);
-      if (!std::equal(right.begin(), right.end(), values.begin() + i * right.size())) {
+      initialise_row(spec, keys[i], expected);
+      if (!std::equal(expected.begin(), expected.end(), values.begin() + i * expected.size())) {
         throw Violation("row " + std::to_string(keys[i].value) + " was read wrong");
       }
     }
@@ -99,7 +99,7 @@ void read_and_move(WorkerPort& port, TableSet& tables, std::span<double> figures
   if (port.worker().value % tables.place().workers_per_node == 0) figures[0] = rounds;
 }
 
-TEST_P(PlacementStress, Values_are_right_under_random_pulls_and_random_moves) {
+TEST_P(PlacementStress, Pulls_return_correct_values_while_rows_move_at_random) {
   const Case& c = GetParam();
   run(c, c.variation.setup({options(c, 2000, 50)}),
       [&](WorkerPort& port, TableSet& tables, std::span<double> figures) {
@@ -107,34 +107,35 @@ TEST_P(PlacementStress, Values_are_right_under_random_pulls_and_random_moves) {
       });
 }
 
-// Idea (d): each worker makes up to 100 000 pushes, each with a pull, as many as time allows.
-void hammer(WorkerPort& port, TableSet& tables, std::span<double> figures) {
+// Invariant (d): each worker pushes to the same row, up to 100 000 times or for two seconds. Before
+// a push it reads the row, which must include all that it had seen or pushed four iterations ago.
+void push_to_one_row(WorkerPort& port, TableSet& tables, std::span<double> figures) {
   Client client(tables, port);
-  const TableId row{0}, told{1};
+  const TableId row{0}, totals{1};
   const Key key{0};
   const std::vector<float> one(tables.options(row).spec.row_length, 1);
   std::vector<float> seen[4];
   for (auto& values : seen) values.resize(one.size());
   const Instant end = port.now() + seconds(2);
-  float most = 0, pushes = 0, least[4] = {};
+  float max_seen = 0, pushes = 0, at_least[4] = {};
   for (int i = 0; i < 100'000 && (i % 64 != 0 || port.now() < end); ++i) {
     const int slot = i % 4;
     if (i >= 4) {
       client.pull(row, {&key, 1}, seen[slot]);
-      most = std::max(most, seen[slot][0]);
-      if (seen[slot][0] < least[slot]) throw Violation("a row went back, or missed an own push");
+      max_seen = std::max(max_seen, seen[slot][0]);
+      if (seen[slot][0] < at_least[slot]) throw Violation("a row went back, or missed an own push");
     }
     if (i % 16 == 0) client.intend(row, {&key, 1}, client.clock(), client.clock() + 2);
     client.push(row, {&key, 1}, one);
     ++pushes;
-    least[slot] = std::max(most, pushes);
+    at_least[slot] = std::max(max_seen, pushes);
     client.prefetch(row, {&key, 1});
     if (i % 16 == 15) client.tick();
   }
-  client.push(told, {&key, 1}, {&pushes, 1});
+  client.push(totals, {&key, 1}, {&pushes, 1});
   client.barrier();
   float total = 0;
-  client.pull(told, {&key, 1}, {&total, 1});
+  client.pull(totals, {&key, 1}, {&total, 1});
   client.pull(row, {&key, 1}, seen[0]);
   for (const float value : seen[0]) {
     if (value == total) continue;
@@ -144,12 +145,12 @@ void hammer(WorkerPort& port, TableSet& tables, std::span<double> figures) {
   if (port.worker().value % tables.place().workers_per_node == 0) figures[0] = pushes;
 }
 
-TEST_P(PlacementStress, Many_workers_on_one_row_end_at_the_exact_total) {
+TEST_P(PlacementStress, Pushes_of_many_workers_to_one_row_add_up_to_the_exact_total) {
   const Case& c = GetParam();
-  TableOptions row = options(c, 3, 20), told = options({"static", c.scheme, 0, 0}, 1, 1);
-  row.spec.init = told.spec.init = {};
-  told.spec.name = "told";
-  run(c, c.variation.setup({row, told}), hammer);
+  TableOptions row = options(c, 3, 20), totals = options({"static", c.scheme, 0, 0}, 1, 1);
+  row.spec.init = totals.spec.init = {};
+  totals.spec.name = "told";
+  run(c, c.variation.setup({row, totals}), push_to_one_row);
 }
 
 std::vector<Case> all_cases() {

@@ -23,24 +23,26 @@ struct Case {
   const char* scheme;
 };
 
-std::string letters(std::string text) {
+std::string alphanumeric(std::string text) {
   std::erase_if(text, [](char c) { return !std::isalnum(c); });
   return text;
 }
-std::string name_of(const Case& c) { return letters(c.placement) + "_" + letters(c.scheme); }
+std::string name_of(const Case& c) {
+  return alphanumeric(c.placement) + "_" + alphanumeric(c.scheme);
+}
 std::string case_name(const testing::TestParamInfo<Case>& info) { return name_of(info.param); }
 
 // The number of copies that a node may still have when all intents have ended.
-uint32_t copies_left(const Storm& storm) {
+uint32_t max_copies_at_end(const Storm& storm) {
   const Placement& placement = storm.table.placement;
   if (!placement.replicates()) return 0;
   return placement.hot == Placement::kByThreshold ? storm.rows : placement.hot;
 }
 
 Storm random_storm(uint64_t seed, const Case& c) {
-  uint64_t place = 3;
-  for (const char letter : name_of(c)) place = mix(place, static_cast<uint64_t>(letter));
-  Random random(mix(seed, place));
+  uint64_t stream = 3;
+  for (const char letter : name_of(c)) stream = mix(stream, static_cast<uint64_t>(letter));
+  Random random(mix(seed, stream));
   Storm storm;
   storm.seed = random();
   storm.nodes = random.chance(0.1) ? 1 : 2 + static_cast<uint32_t>(random.below(3));
@@ -68,7 +70,7 @@ Storm random_storm(uint64_t seed, const Case& c) {
 Storm varied_storm(uint64_t seed, const Case& c) {
   Storm storm = random_storm(seed, c);
   storm.variation = oracle::random_variation(seed, name_of(c));
-  if (!storm.sampling.empty()) storm.variation.sparse = false;  // samplers draw from a range
+  if (!storm.sampling.empty()) storm.variation.sparse = false;  // samplers need dense keys
   if (storm.variation.many_nodes == 0) return storm;
   storm.nodes = storm.variation.many_nodes;
   storm.workers_per_node = storm.rounds = 1;
@@ -78,53 +80,53 @@ Storm varied_storm(uint64_t seed, const Case& c) {
   return storm;
 }
 
-struct Seen {
+struct StormResult {
   SimulatedOutcome outcome;
   Ledger ledger;
   uint64_t moves = 0;
   uint64_t copies = 0;
 };
 
-Seen run(const Storm& storm, sim::WorldOptions world) {
-  Seen seen;
-  seen.ledger.added.resize(size_t{storm.rows} * storm.cells());
+StormResult run(const Storm& storm, sim::WorldOptions world) {
+  StormResult result;
+  result.ledger.added.resize(size_t{storm.rows} * storm.cells());
   SimulatedJob job;
   job.nodes = storm.nodes;
   job.workers_per_node = storm.workers_per_node;
   job.setup = storm.make_setup();
   Watch watch(TableId{0}, job.setup.tables[0].spec, storm.rows);
-  job.work = [&](WorkerPort& port, TableSet& tables) { work(port, tables, storm, seen.ledger); };
+  job.work = [&](WorkerPort& port, TableSet& tables) { work(port, tables, storm, result.ledger); };
   job.after_event = [&](const SimulatedJob::Nodes& nodes, NodeId active) {
     watch.after_event(nodes, active);
   };
   job.at_end = [&](const SimulatedJob::Nodes& nodes) {
     watch.one_holder_each(nodes);
     if (storm.table.placement.adapts() && !storm.for_good)
-      watch.copies_at_most(nodes, copies_left(storm));
+      watch.copies_at_most(nodes, max_copies_at_end(storm));
   };
-  seen.outcome = oracle::simulate(job, std::move(world));
-  seen.moves = watch.moves();
-  seen.copies = watch.copies();
-  return seen;
+  result.outcome = oracle::simulate(job, std::move(world));
+  result.moves = watch.moves();
+  result.copies = watch.copies();
+  return result;
 }
 
 class PlacementSweep : public testing::TestWithParam<Case> {};
 
-TEST_P(PlacementSweep, A_storm_of_moves_loses_doubles_and_rewinds_nothing) {
+TEST_P(PlacementSweep, Updates_are_not_lost_or_duplicated_and_reads_never_go_backwards) {
   uint64_t reads = 0, moves = 0, copies = 0, due = 0, kept = 0;
   const Seeds all = seeds(100, 270);
   for (const uint64_t seed : all) {
-    const std::string again = replay(seed);
+    const std::string replay_command = replay(seed);
     const Storm storm = varied_storm(seed, GetParam());
-    const Seen seen = run(storm, oracle::random_world(seed, storm.nodes));
-    ASSERT_EQ(seen.outcome.violation, "") << storm.nodes << " nodes x " << storm.workers_per_node
-                                          << " workers, " << storm.variation.describe() << "\n"
-                                          << again;
-    reads += seen.ledger.reads;
-    moves += seen.moves;
-    copies += seen.copies;
-    due += seen.ledger.due;
-    kept += seen.ledger.kept;
+    const StormResult result = run(storm, oracle::random_world(seed, storm.nodes));
+    ASSERT_EQ(result.outcome.violation, "") << storm.nodes << " nodes x " << storm.workers_per_node
+                                            << " workers, " << storm.variation.describe() << "\n"
+                                            << replay_command;
+    reads += result.ledger.reads;
+    moves += result.moves;
+    copies += result.copies;
+    due += result.ledger.due;
+    kept += result.ledger.kept;
   }
   std::cout << name_of(GetParam()) << ": " << all.size() << " seeds, " << reads
             << " reads checked, " << moves << " moves, " << copies << " copies; of " << due
@@ -138,11 +140,11 @@ TEST_P(PlacementSweep, Every_read_sees_what_the_scheme_promises_wherever_rows_ar
   uint64_t reads = 0;
   const Seeds all = seeds(100, 270);
   for (const uint64_t seed : all) {
-    const std::string again = replay(seed);
+    const std::string replay_command = replay(seed);
     oracle::Plan plan = oracle::varied_plan(seed, GetParam().scheme, GetParam().placement);
     plan.intents = Random(mix(seed, 4)).uniform();
     const oracle::Outcome result = oracle::run(plan, oracle::random_world(seed, plan.nodes));
-    ASSERT_EQ(result.violation, "") << again;
+    ASSERT_EQ(result.violation, "") << replay_command;
     reads += result.ledger.reads;
   }
   std::cout << name_of(GetParam()) << ": " << all.size() << " seeds, " << reads
@@ -162,38 +164,38 @@ std::vector<Case> all_cases() {
 
 INSTANTIATE_TEST_SUITE_P(All, PlacementSweep, testing::ValuesIn(all_cases()), case_name);
 
-TEST(PlacementSeeds, One_seed_gives_the_same_storm_bit_by_bit) {
+TEST(PlacementSeeds, The_same_seed_gives_an_identical_run) {
   for (uint64_t seed = 1; seed <= 20; ++seed) {
     const Storm storm = varied_storm(seed, {"intent", "async"});
-    const Seen once = run(storm, oracle::random_world(seed, storm.nodes));
-    const Seen again = run(storm, oracle::random_world(seed, storm.nodes));
-    EXPECT_EQ(once.outcome.world.trace_hash, again.outcome.world.trace_hash) << seed;
+    const StormResult first = run(storm, oracle::random_world(seed, storm.nodes));
+    const StormResult second = run(storm, oracle::random_world(seed, storm.nodes));
+    EXPECT_EQ(first.outcome.world.trace_hash, second.outcome.world.trace_hash) << seed;
   }
 }
 
 // A storm must notice each deliberate defect within a few seeds.
 struct Control {
   Sabotage sabotage;
-  Case where;
+  Case setting;
   const char* name;
 };
 
 class PlacementControl : public testing::TestWithParam<Control> {};
 
-TEST_P(PlacementControl, Is_caught_by_a_storm) {
+TEST_P(PlacementControl, The_defect_is_caught_by_a_storm) {
   int caught = 0;
   const int tried = 40;
   std::string example;
   for (uint64_t seed = 1; seed <= tried; ++seed) {
-    Storm storm = random_storm(seed, GetParam().where);
+    Storm storm = random_storm(seed, GetParam().setting);
     storm.nodes = 3;
     storm.intents = std::max(storm.intents, 0.5);
     storm.for_good = false;
     storm.table.sabotage = GetParam().sabotage;
-    const Seen seen = run(storm, oracle::random_world(seed, storm.nodes));
-    if (seen.outcome.violation.empty()) continue;
+    const StormResult result = run(storm, oracle::random_world(seed, storm.nodes));
+    if (result.outcome.violation.empty()) continue;
     ++caught;
-    example = seen.outcome.violation;
+    example = result.outcome.violation;
   }
   std::cout << caught << " of " << tried << " seeds caught it, e.g. " << example << "\n";
   EXPECT_GE(caught, tried / 4);

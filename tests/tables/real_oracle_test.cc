@@ -1,5 +1,5 @@
-// The visibility oracle with real processes: 4 nodes with one worker each on Unix sockets, which
-// sleep between calls and sometimes stall. Takes about a minute.
+// Runs the visibility oracle with real processes on Unix sockets. The workers sleep between calls
+// and sometimes stall. The tests take about a minute.
 #include <gtest/gtest.h>
 
 #include "bench/support/processes.h"
@@ -21,9 +21,9 @@ Plan plan_for(const char* scheme, uint32_t nodes, uint32_t workers) {
   plan.sleeps = true;
   plan.stall_chance = 0.01;
   plan.stall = milliseconds(40);
-  TableOptions copies;
-  copies.staleness = parse_staleness(scheme);
-  plan.tables = {copies, copies};
+  TableOptions table;
+  table.staleness = parse_staleness(scheme);
+  plan.tables = {table, table};
   return plan;
 }
 
@@ -39,7 +39,7 @@ void check(const Plan& plan) {
     figures[port.worker().value % plan.workers_per_node] = static_cast<double>(ledger.reads);
   };
   const auto figures = bench::try_run(job);
-  ASSERT_EQ(figures.size(), plan.nodes) << "a node failed: its reason stands above";
+  ASSERT_EQ(figures.size(), plan.nodes) << "a node failed: see its error message above";
   for (const auto& node : figures) EXPECT_GT(node[0], 1000);
 }
 

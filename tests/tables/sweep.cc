@@ -5,7 +5,7 @@
 namespace hemiola::oracle {
 namespace {
 
-// Runs a node's state machine, and notes that this node was the last to have an event.
+// Wraps a node's state machine, and records which node has handled the latest event.
 class TrackedMachine : public StateMachine {
  public:
   TrackedMachine(TableSet& tables, NodeId& last_active)

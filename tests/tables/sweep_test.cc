@@ -20,15 +20,15 @@ TEST_P(Sweep, Every_read_sees_what_the_scheme_promises) {
   uint64_t reads = 0, events = 0;
   const Seeds all = seeds(100, 1700);
   for (const uint64_t seed : all) {
-    const std::string again = replay(seed);
+    const std::string replay_command = replay(seed);
     const Plan plan = varied_plan(seed, GetParam());
     const Outcome result = run(plan, random_world(seed, plan.nodes));
-    ASSERT_EQ(result.violation, "") << again;
+    ASSERT_EQ(result.violation, "") << replay_command;
     const StalenessRule rule = plan.tables[0].staleness;
     if (rule.bounded() && rule.bound >= 1) {
       ASSERT_LE(result.ledger.missing_and_extra,
                 2u * static_cast<uint64_t>(rule.bound) * (plan.workers() - 1))
-          << "the lemma's bound, seed " << seed;
+          << "too many inexact cells for the bound 2s(P - 1) of Ho et al., seed " << seed;
     }
     reads += result.ledger.reads;
     events += result.world.events;
@@ -46,17 +46,17 @@ INSTANTIATE_TEST_SUITE_P(Schemes, Sweep,
                            return name;
                          });
 
-TEST(SweepSeeds, One_seed_gives_the_same_run_bit_by_bit) {
+TEST(SweepSeeds, The_same_seed_gives_an_identical_run) {
   for (uint64_t seed = 1; seed <= 20; ++seed) {
     const Plan plan = varied_plan(seed, "essp(2)");
-    const Outcome once = run(plan, random_world(seed, plan.nodes));
-    const Outcome again = run(plan, random_world(seed, plan.nodes));
-    EXPECT_EQ(once.world.trace_hash, again.world.trace_hash) << seed;
-    EXPECT_EQ(once.ledger.hashes, again.ledger.hashes) << seed;
+    const Outcome first = run(plan, random_world(seed, plan.nodes));
+    const Outcome second = run(plan, random_world(seed, plan.nodes));
+    EXPECT_EQ(first.world.trace_hash, second.world.trace_hash) << seed;
+    EXPECT_EQ(first.ledger.hashes, second.ledger.hashes) << seed;
   }
 }
 
-TEST(SweepStrict, Strict_bsp_reads_the_same_bits_whatever_the_delays) {
+TEST(SweepStrict, Strict_bsp_reads_identical_values_under_different_delays) {
   for (uint64_t seed = 1; seed <= 30; ++seed) {
     Plan plan = varied_plan(seed, "bsp strict");
     plan.nodes = 3;
@@ -67,16 +67,16 @@ TEST(SweepStrict, Strict_bsp_reads_the_same_bits_whatever_the_delays) {
   }
 }
 
-TEST(SweepEager, Eager_refresh_is_fresher_than_refresh_on_demand) {
+TEST(SweepEager, Eager_refresh_gives_lower_staleness_than_refresh_on_demand) {
   double lazy = 0, eager = 0;
   for (uint64_t seed = 1; seed <= 40; ++seed) {
     for (const bool push : {false, true}) {
       Plan plan = random_plan(seed, push ? "essp(4)" : "ssp(4)");
       plan.nodes = 3;
       plan.ticks = 12;
-      sim::WorldOptions calm;
-      calm.seed = seed;
-      const Outcome result = run(plan, calm);
+      sim::WorldOptions fault_free;
+      fault_free.seed = seed;
+      const Outcome result = run(plan, fault_free);
       ASSERT_EQ(result.violation, "") << seed;
       const double mean = static_cast<double>(result.ledger.staleness_sum) /
                           static_cast<double>(result.ledger.staleness_count);
@@ -96,7 +96,7 @@ struct Control {
 
 class NegativeControl : public testing::TestWithParam<Control> {};
 
-TEST_P(NegativeControl, Is_caught_by_the_oracle) {
+TEST_P(NegativeControl, The_defect_is_caught_by_the_oracle) {
   int caught = 0;
   const int tried = 40;
   std::string example;

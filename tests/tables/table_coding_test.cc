@@ -27,38 +27,40 @@ constexpr Setting kSettings[] = {
     {"essp(1)", "intent"}, {"async", "intent"},  {"async", "nups"}};
 constexpr const char* kCodings[] = {"bf16", "quantise(8)", "quantise(4)", "quantise(2)"};
 
-// Workers add whole numbers to rows' values, and to their state, which only grows.
-struct Work {
+// Workers add whole numbers to rows. The first `values` columns are model values. The others stand
+// for optimiser state, and only grow.
+struct CodingWorkload {
   uint64_t seed = 1;
   uint32_t nodes = 3, workers_per_node = 2;
   uint32_t rows = 12, length = 8, values = 5;
   uint32_t phases = 2, clocks = 8, rows_per_clock = 4;
-  double pushes = 0.2;
-  bool together = false;  // a clock fetches its rows in one call, as models do
+  double push_chance = 0.2;          // other updates are made in place
+  bool fetches_in_one_call = false;  // for all rows of a clock, as models do
   TableOptions table;
   Variation variation;
-  std::vector<double> truth;    // by row and column: the sum of all that was added
-  std::vector<double> largest;  // by row: the largest value it ever had
-  double furthest_read = 0;  // error of reads after a barrier, relative to the row's largest value
+  std::vector<double> expected;  // by row and column: the sum of all that was added
+  std::vector<double> largest;   // by row: the largest value it ever had
+  // Of the reads after a barrier, relative to the row's largest value.
+  double max_read_error = 0;
 
   size_t at(Key key) const { return size_t{key.value} * length; }
 };
 
-void one_clock(NumberedClient& client, Work& job, Random& random) {
+void one_clock(NumberedClient& client, CodingWorkload& job, Random& random) {
   std::vector<float> delta(job.length);
   std::vector<Key> keys(job.rows_per_clock);
   for (Key& key : keys) key = Key{random.below(job.rows)};
   std::vector<float*> rows(keys.size());
-  if (job.together) client.rows(kTable, keys, Access::read, rows);
+  if (job.fetches_in_one_call) client.rows(kTable, keys, Access::read, rows);
   for (const Key key : keys) {
     for (uint32_t c = 0; c < job.length; ++c) {
       const auto size = static_cast<int64_t>(random.below(c % 2 == 0 ? 9 : 900));
       delta[c] = static_cast<float>(c < job.values ? size - 400 * (c % 2) : size);
-      double& truth = job.truth[job.at(key) + c] += delta[c];
+      double& expected = job.expected[job.at(key) + c] += delta[c];
       double& largest = job.largest[key.value];
-      if (c < job.values) largest = std::max(largest, std::abs(truth));
+      if (c < job.values) largest = std::max(largest, std::abs(expected));
     }
-    if (random.chance(job.pushes)) {
+    if (random.chance(job.push_chance)) {
       client.push(kTable, {&key, 1}, delta);
       continue;
     }
@@ -68,53 +70,53 @@ void one_clock(NumberedClient& client, Work& job, Random& random) {
   }
 }
 
-// Call it after a barrier. Nobody adds before all have read.
-void look(NumberedClient& client, Work& job) {
+// Must be called between two barriers, so that no worker changes a row while it is read.
+void measure_read_error(NumberedClient& client, CodingWorkload& job) {
   std::vector<float> row(job.length);
   for (uint32_t k = 0; k < job.rows; ++k) {
     client.pull(kTable, {{Key{k}}}, row);
-    const double* truth = &job.truth[job.at(Key{k})];
+    const double* expected = &job.expected[job.at(Key{k})];
     for (uint32_t c = 0; c < job.length; ++c) {
-      const double scale = c < job.values ? 1e-9 + job.largest[k] : std::max(1.0, truth[c]);
-      job.furthest_read = std::max(job.furthest_read, std::abs(row[c] - truth[c]) / scale);
+      const double scale = c < job.values ? 1e-9 + job.largest[k] : std::max(1.0, expected[c]);
+      job.max_read_error = std::max(job.max_read_error, std::abs(row[c] - expected[c]) / scale);
     }
   }
 }
 
-void work(WorkerPort& port, TableSet& tables, Work& job) {
+void work(WorkerPort& port, TableSet& tables, CodingWorkload& job) {
   NumberedClient client(tables, port);
   Random random(mix(job.seed, port.worker().value));
   for (uint32_t phase = 0; phase < job.phases; ++phase) {
     for (uint32_t clock = 0; clock < job.clocks; ++clock) {
-      std::vector<Key> soon;
-      for (int i = 0; i < 3; ++i) soon.push_back(Key{random.below(job.rows)});
-      client.intend(kTable, soon, client->clock() + 1, client->clock() + 3);
+      std::vector<Key> intended;
+      for (int i = 0; i < 3; ++i) intended.push_back(Key{random.below(job.rows)});
+      client.intend(kTable, intended, client->clock() + 1, client->clock() + 3);
       port.spend(microseconds(static_cast<int64_t>(random.below(300))));
       one_clock(client, job, random);
       if (clock + 1 < job.clocks) client->tick();
     }
     client->barrier();
-    look(client, job);
+    measure_read_error(client, job);
     client->barrier();
   }
 }
 
-// The error of owned rows at the end. It must be exactly 0: all numbers are whole, quantisation
-// steps are powers of two, and floats hold the sums.
-struct Ending {
+struct CodingResult {
   SimulatedOutcome outcome;
-  double off = 0;
+  // Of the owners' rows at the end. It must be exactly 0, because all numbers are whole,
+  // quantisation steps are powers of two, and floats hold the sums exactly.
+  double max_error = 0;
 };
 
-Ending run(Work& job, sim::WorldOptions world) {
+CodingResult run(CodingWorkload& job, sim::WorldOptions world) {
   job.table.spec.name = "rows";
   job.table.spec.rows = job.rows;
   job.table.spec.row_length = job.length;
   job.table.spec.value_columns = job.values;
   job.variation.apply(job.table);
-  job.truth.assign(size_t{job.rows} * job.length, 0);
+  job.expected.assign(size_t{job.rows} * job.length, 0);
   job.largest.assign(job.rows, 0);
-  Ending ending;
+  CodingResult result;
   SimulatedJob simulated;
   simulated.nodes = job.nodes;
   simulated.workers_per_node = job.workers_per_node;
@@ -124,17 +126,18 @@ Ending run(Work& job, sim::WorldOptions world) {
     const auto rows = owned_rows(nodes, kTable, job.rows);
     for (uint32_t k = 0; k < job.rows; ++k) {
       for (uint32_t c = 0; c < job.length; ++c) {
-        ending.off = std::max(ending.off, std::abs(rows[k][c] - job.truth[job.at(Key{k}) + c]));
+        result.max_error =
+            std::max(result.max_error, std::abs(rows[k][c] - job.expected[job.at(Key{k}) + c]));
       }
     }
   };
-  ending.outcome = simulate(simulated, std::move(world));
-  return ending;
+  result.outcome = simulate(simulated, std::move(world));
+  return result;
 }
 
-Work random_work(uint64_t seed, const Setting& setting, const char* coding) {
+CodingWorkload random_workload(uint64_t seed, const Setting& setting, const char* coding) {
   Random random(mix(seed, 9));
-  Work job;
+  CodingWorkload job;
   job.seed = seed;
   job.nodes = 2 + static_cast<uint32_t>(random.below(3));
   job.workers_per_node = 1 + static_cast<uint32_t>(random.below(3));
@@ -147,10 +150,10 @@ Work random_work(uint64_t seed, const Setting& setting, const char* coding) {
   return job;
 }
 
-Work varied_work(uint64_t seed, const Setting& setting, const char* coding) {
-  Work job = random_work(seed, setting, coding);
+CodingWorkload varied_workload(uint64_t seed, const Setting& setting, const char* coding) {
+  CodingWorkload job = random_workload(seed, setting, coding);
   job.variation = random_variation(seed, std::string(setting.scheme) + setting.placement);
-  job.variation.optimizer = false;  // these rows have state of their own
+  job.variation.optimizer = false;  // the workers update the optimiser state themselves
   if (job.variation.many_nodes == 0) return job;
   job.nodes = job.variation.many_nodes;
   job.workers_per_node = job.phases = 1;
@@ -164,34 +167,35 @@ INSTANTIATE_TEST_SUITE_P(Settings, TableCoding, testing::ValuesIn(kSettings), []
   return name;
 });
 
-TEST_P(TableCoding, Behind_a_barrier_rows_are_the_sum_of_all_that_was_added) {
+TEST_P(TableCoding, After_a_barrier_rows_equal_the_sum_of_all_updates) {
   for (uint64_t seed = 1; seed <= 60; ++seed) {
     const char* coding = kCodings[seed % std::size(kCodings)];
-    Work job = varied_work(seed, GetParam(), coding);
-    const Ending ending = run(job, random_world(seed, job.nodes));
-    ASSERT_EQ(ending.outcome.violation, "") << seed;
-    ASSERT_EQ(ending.off, 0) << coding << ", seed " << seed;
-    // Half a quantisation step of eight bits, relative to the row when it was sent. State loses its
-    // last bits.
-    ASSERT_LE(job.furthest_read, 1.0 / 64) << coding << ", seed " << seed;
+    CodingWorkload job = varied_workload(seed, GetParam(), coding);
+    const CodingResult result = run(job, random_world(seed, job.nodes));
+    ASSERT_EQ(result.outcome.violation, "") << seed;
+    ASSERT_EQ(result.max_error, 0) << coding << ", seed " << seed;
+    // A value that is read may be off by half a step of an eight-bit quantisation of the row as it
+    // was sent. Optimiser state is sent as bf16, and loses its lowest bits.
+    ASSERT_LE(job.max_read_error, 1.0 / 64) << coding << ", seed " << seed;
   }
 }
 
-TEST_P(TableCoding, A_residual_that_is_forgotten_is_noticed) {
+TEST_P(TableCoding, Discarding_the_rounding_error_of_updates_is_detected) {
   int caught = 0;
   for (uint64_t seed = 1; seed <= 12; ++seed) {
-    Work job = random_work(seed, GetParam(), "quantise(4)");
+    CodingWorkload job = random_workload(seed, GetParam(), "quantise(4)");
     job.table.sabotage = Sabotage::residual_forgotten;
-    job.pushes = 0;
-    job.clocks = 40;  // without a bound, changes are held back until they are worth sending
-    caught += run(job, random_world(seed, job.nodes)).off > 0;
+    job.push_chance = 0;
+    // Without a staleness bound, changes are held back until they are worth sending.
+    job.clocks = 40;
+    caught += run(job, random_world(seed, job.nodes)).max_error > 0;
   }
   EXPECT_GE(caught, 6);
 }
 
 // The bytes that a job with rows of 128 floats sends.
-double bytes_of(const Setting& setting, const char* coding) {
-  Work job = random_work(5, setting, coding);
+double bytes_sent_with(const Setting& setting, const char* coding) {
+  CodingWorkload job = random_workload(5, setting, coding);
   job.nodes = 3;
   job.workers_per_node = 1;
   job.rows = 60;
@@ -199,26 +203,26 @@ double bytes_of(const Setting& setting, const char* coding) {
   job.rows_per_clock = 20;
   job.clocks = 30;
   job.phases = 1;
-  job.together = true;
-  job.pushes = 0;
+  job.fetches_in_one_call = true;
+  job.push_chance = 0;
   sim::WorldOptions world;
   world.seed = 5;
-  const Ending ending = run(job, std::move(world));
-  EXPECT_EQ(ending.outcome.violation, "");
-  return static_cast<double>(ending.outcome.bytes_sent);
+  const CodingResult result = run(job, std::move(world));
+  EXPECT_EQ(result.outcome.violation, "");
+  return static_cast<double>(result.outcome.bytes_sent);
 }
 
-TEST_P(TableCoding, Bytes_on_the_wire_fall_as_they_should) {
-  const double floats = bytes_of(GetParam(), "none");
+TEST_P(TableCoding, Stronger_compression_sends_fewer_bytes) {
+  const double uncompressed = bytes_sent_with(GetParam(), "none");
   // Rows that move are sent as floats, and so is everything after a barrier.
   const bool moves = std::string("relocate nups intent").find(GetParam().placement) != SIZE_MAX;
-  const std::array most = {0.6, 0.38, 0.33, 0.3};
-  double before = 1;
+  const std::array max_share = {0.6, 0.38, 0.33, 0.3};
+  double previous_share = 1;
   for (size_t i = 0; i < std::size(kCodings); ++i) {
-    const double share = bytes_of(GetParam(), kCodings[i]) / floats;
-    EXPECT_LT(share, moves ? 0.9 : most[i]) << kCodings[i];
-    EXPECT_LT(share, before) << kCodings[i];
-    before = share;
+    const double share = bytes_sent_with(GetParam(), kCodings[i]) / uncompressed;
+    EXPECT_LT(share, moves ? 0.9 : max_share[i]) << kCodings[i];
+    EXPECT_LT(share, previous_share) << kCodings[i];
+    previous_share = share;
   }
 }
 

@@ -1,5 +1,6 @@
-// What a table costs as a job grows. The messages that only carry clocks must not grow faster than
-// the logarithm of the number of nodes, and a node's memory must not grow with the number of steps.
+// Checks how the cost of a table grows with the job. The number of a node's messages that only
+// carry clocks must not grow faster than the logarithm of the number of nodes, and a node's memory
+// must not grow with the number of steps.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -13,13 +14,13 @@ namespace {
 
 constexpr TableId kTable{0};
 
-std::string letters(std::string text) {
+std::string alphanumeric(std::string text) {
   std::erase_if(text, [](char c) { return !std::isalnum(c); });
   return text;
 }
 
 // The messages that each node sends in a job whose steps use only rows of their own node.
-std::vector<uint64_t> messages_of(const char* scheme, uint32_t nodes, uint32_t steps) {
+std::vector<uint64_t> messages_by_node(const char* scheme, uint32_t nodes, uint32_t steps) {
   TableOptions table;
   table.spec = {.name = "rows", .rows = 1024, .row_length = 1};
   table.staleness = parse_staleness(scheme);
@@ -43,15 +44,15 @@ std::vector<uint64_t> messages_of(const char* scheme, uint32_t nodes, uint32_t s
 }
 
 struct MessagesPerStep {
-  double mean = 0;     // of a node
+  double mean = 0;     // over all nodes
   double busiest = 0;  // of the node that sends the most
 };
 
 // The difference between a long and a short job leaves out the messages of the start and the end.
 MessagesPerStep messages_per_step(const char* scheme, uint32_t nodes) {
   constexpr uint32_t kSteps = 30;
-  const auto shorter = messages_of(scheme, nodes, 10);
-  const auto longer = messages_of(scheme, nodes, 10 + kSteps);
+  const auto shorter = messages_by_node(scheme, nodes, 10);
+  const auto longer = messages_by_node(scheme, nodes, 10 + kSteps);
   MessagesPerStep result;
   for (uint32_t n = 0; n < nodes; ++n) {
     const double sent = (static_cast<double>(longer[n]) - static_cast<double>(shorter[n])) / kSteps;
@@ -66,18 +67,18 @@ MessagesPerStep messages_per_step(const char* scheme, uint32_t nodes) {
 class ControlMessages : public testing::TestWithParam<const char*> {};
 
 TEST_P(ControlMessages, Grow_at_most_as_the_logarithm_of_the_number_of_nodes) {
-  const MessagesPerStep of_4 = messages_per_step(GetParam(), 4);
-  const MessagesPerStep of_16 = messages_per_step(GetParam(), 16);
-  const MessagesPerStep of_64 = messages_per_step(GetParam(), 64);
+  const MessagesPerStep with_4 = messages_per_step(GetParam(), 4);
+  const MessagesPerStep with_16 = messages_per_step(GetParam(), 16);
+  const MessagesPerStep with_64 = messages_per_step(GetParam(), 64);
   // The two jobs may differ by a few acknowledgements.
   constexpr double kNoise = 0.2;
-  EXPECT_LE(of_16.mean, of_4.mean * std::log2(16) / std::log2(4) + kNoise);
-  EXPECT_LE(of_64.mean, of_4.mean * std::log2(64) / std::log2(4) + kNoise);
-  EXPECT_LE(of_64.busiest, of_16.busiest * std::log2(64) / std::log2(16) + kNoise);
+  EXPECT_LE(with_16.mean, with_4.mean * std::log2(16) / std::log2(4) + kNoise);
+  EXPECT_LE(with_64.mean, with_4.mean * std::log2(64) / std::log2(4) + kNoise);
+  EXPECT_LE(with_64.busiest, with_16.busiest * std::log2(64) / std::log2(16) + kNoise);
 }
 
 INSTANTIATE_TEST_SUITE_P(Schemes, ControlMessages, testing::Values("bsp", "ssp(3)", "async"),
-                         [](const auto& scheme) { return letters(scheme.param); });
+                         [](const auto& scheme) { return alphanumeric(scheme.param); });
 
 struct Case {
   const char* placement;
@@ -101,11 +102,11 @@ std::vector<Key> keys_of_step(WorkerId worker, uint32_t step) {
 
 struct Peak {
   uint64_t cache_bytes = 0;
-  uint64_t cached_rows = 0;  // at the end, by TableSet::holding()
+  uint64_t cached_rows = 0;  // counted at the end with TableSet::holding()
   TableStateMachine::Bookkeeping bookkeeping;
 };
 
-Peak peak_of(const Case& c, uint32_t steps) {
+Peak measure_peak(const Case& c, uint32_t steps) {
   TableOptions table;
   table.spec = {.name = "rows", .rows = 0, .row_length = kRowLength};
   table.placement = parse_placement(c.placement);
@@ -119,8 +120,9 @@ Peak peak_of(const Case& c, uint32_t steps) {
     Client client(tables, port);
     std::vector<float> values(kKeysPerStep * kRowLength), ones(values.size(), 1);
     for (uint32_t step = 0; step < steps; ++step) {
-      const Clock then = client.clock() + kStepsAhead;
-      client.intend(kTable, keys_of_step(port.worker(), step + kStepsAhead), then, then + 1);
+      const Clock use_clock = client.clock() + kStepsAhead;
+      client.intend(kTable, keys_of_step(port.worker(), step + kStepsAhead), use_clock,
+                    use_clock + 1);
       const std::vector<Key> keys = keys_of_step(port.worker(), step);
       client.pull(kTable, keys, values);
       port.spend(microseconds(500));
@@ -150,9 +152,9 @@ Peak peak_of(const Case& c, uint32_t steps) {
 class BoundedMemory : public testing::TestWithParam<Case> {};
 
 // Even in the short job, each node uses more rows of other nodes than its cache can hold.
-TEST_P(BoundedMemory, The_cache_keeps_its_budget_and_the_bookkeeping_does_not_grow_with_time) {
-  const Peak shorter = peak_of(GetParam(), 80);
-  const Peak longer = peak_of(GetParam(), 320);
+TEST_P(BoundedMemory, The_cache_stays_within_budget_and_the_bookkeeping_does_not_grow_with_time) {
+  const Peak shorter = measure_peak(GetParam(), 80);
+  const Peak longer = measure_peak(GetParam(), 320);
   constexpr size_t kRowBytes = kRowLength * sizeof(float);
   // The rows of the current step may exceed the budget, each with its unsent changes and its entry.
   constexpr size_t kInUse = kKeysPerStep * 3 * kRowBytes;
@@ -168,7 +170,8 @@ INSTANTIATE_TEST_SUITE_P(Placements, BoundedMemory,
                                          Case{"relocate", "async"}, Case{"replicate", "ssp(2)"},
                                          Case{"nups", "async"}, Case{"intent", "async"}),
                          [](const auto& c) {
-                           return letters(c.param.placement) + "_" + letters(c.param.scheme);
+                           return alphanumeric(c.param.placement) + "_" +
+                                  alphanumeric(c.param.scheme);
                          });
 
 }  // namespace

@@ -39,7 +39,8 @@ class SimulatedCluster::Observer : public StateMachine {
   TableStateMachine& machine() { return machine_; }
 
  private:
-  // The simulator counts the notices StateReady, so it must get only the first of each node.
+  // Updates Progress, and returns true if the notice must be hidden from the simulator. That counts
+  // the StateReady notices, so it must get only the first one of each node.
   bool consumes(const Notice& notice) {
     Progress& progress = cluster_.progress_;
     progress.rebalance_asked |= std::holds_alternative<RebalanceReady>(notice);
@@ -148,19 +149,20 @@ class SimulatedCluster::Worker {
     if (scenario_.lag < seconds(1e6)) count.when.push_back(port_.now());
   }
 
-  // Keeps one safe point open at a time, and notes what it covers once it has been reached.
+  // Requests one safe point at a time. Once it is reached, the updates before it count as secured.
   void secure() {
-    if (point_ == 0 && random_.chance(0.5)) {
+    if (pending_point_ == 0 && random_.chance(0.5)) {
       const bool wait = random_.chance(0.2);
-      point_ = client_->secure(wait);
-      if (wait && client_->safe_point() < point_) throw Violation("secure() returned too soon");
+      pending_point_ = client_->secure(wait);
+      if (wait && client_->safe_point() < pending_point_)
+        throw Violation("secure() returned too soon");
       covered_.clear();
       for (uint32_t k = 0; k < scenario_.rows; ++k) {
         covered_.push_back(cluster_.count(cell_, Key{k}).added);
       }
     }
-    if (point_ == 0 || client_->safe_point() < point_) return;
-    point_ = 0;
+    if (pending_point_ == 0 || client_->safe_point() < pending_point_) return;
+    pending_point_ = 0;
     for (uint32_t k = 0; k < scenario_.rows; ++k)
       cluster_.count(cell_, Key{k}).secured = covered_[k];
   }
@@ -172,21 +174,21 @@ class SimulatedCluster::Worker {
   oracle::NumberedClient client_;
   Random random_;
   uint32_t cell_;
-  uint64_t point_ = 0;            // the open safe point; 0: none
+  uint64_t pending_point_ = 0;    // the requested safe point; 0: none
   std::vector<int64_t> covered_;  // by row: what this worker had added before it
 };
 
 TableSetup Scenario::make_setup() const {
-  TableOptions storm = table;
-  storm.spec = {.name = "storm", .rows = rows, .row_length = cells()};
+  TableOptions options = table;
+  options.spec = {.name = "storm", .rows = rows, .row_length = cells()};
   if (seed % 2 == 0 && !table.coding.lossy()) {
-    storm.spec.init = {.kind = Initialiser::Kind::uniform,
-                       .a = 8'388'608 + 1'000'000,  // there, floats are exactly the integers
-                       .b = 8'388'608 + 2'000'000,
-                       .seed = seed};
+    options.spec.init = {.kind = Initialiser::Kind::uniform,
+                         .a = 8'388'608 + 1'000'000,  // above 2^23, all floats are integers
+                         .b = 8'388'608 + 2'000'000,
+                         .seed = seed};
   }
-  variation.apply(storm);
-  return variation.setup({storm});
+  variation.apply(options);
+  return variation.setup({options});
 }
 
 SimulatedCluster::SimulatedCluster(Scenario scenario)
@@ -224,9 +226,9 @@ uint32_t SimulatedCluster::rank_of(uint32_t name) const {
 }
 
 Roster SimulatedCluster::roster() const {
-  Roster made{{}, scenario_.nodes, generation_};
-  for (const ClusterNode& member : members_) made.nodes.push_back(member.number);
-  return made;
+  Roster result{{}, scenario_.nodes, generation_};
+  for (const ClusterNode& member : members_) result.nodes.push_back(member.number);
+  return result;
 }
 
 bool SimulatedCluster::is_needed(uint32_t name) const {
@@ -241,7 +243,7 @@ bool SimulatedCluster::is_needed(uint32_t name) const {
 
 // ---- a generation
 
-// The simulator knows no leaving nodes, so for it they are members without workers.
+// The simulator has no notion of leaving nodes, so they are added as members without workers.
 void SimulatedCluster::add_parties(sim::World& world) {
   const uint32_t each = scenario_.workers_per_node;
   Membership membership{Generation{generation_}, {}};
@@ -276,19 +278,19 @@ SimulatedCluster::Ending SimulatedCluster::run_generation(sim::WorldOptions opti
   progress_ = {};
   options.deadline = end;
   std::vector<Kill> due = kills;
-  sim::World* running = nullptr;
+  sim::World* running_world = nullptr;
   uint32_t events = 0;
   options.after_event = [&] {
-    if (++events % 8 == 0) note_bookkeeping(*running);
+    if (++events % 8 == 0) note_bookkeeping(*running_world);
     std::erase_if(due, [&](const Kill& kill) {
-      if (running->now() < kill.at || (kill.once_started && !progress_.started)) return false;
-      failed_at_ = running->now();
-      running->inject(sim::kill(failed_at_, NodeId{rank_of(kill.name)}));
+      if (running_world->now() < kill.at || (kill.once_started && !progress_.started)) return false;
+      failed_at_ = running_world->now();
+      running_world->inject(sim::kill(failed_at_, NodeId{rank_of(kill.name)}));
       return true;
     });
   };
   sim::World world(std::move(options));
-  running = &world;
+  running_world = &world;
   add_parties(world);
   const sim::Outcome outcome = world.run();
   note_bookkeeping(world);
@@ -299,7 +301,7 @@ SimulatedCluster::Ending SimulatedCluster::run_generation(sim::WorldOptions opti
   return {outcome.finished, outcome.stuck_reason, outcome.events};
 }
 
-// No worker has run yet, so no row is leased out.
+// No worker has run yet, so no row is leased out, and a row's exclusive holder is its owner.
 void SimulatedCluster::note_start() {
   progress_.started = progress_.balanced = true;
   const TableOptions& table = setup_.tables[0];
@@ -333,7 +335,6 @@ bool SimulatedCluster::is_replicated() const {
                              &TableStateMachine::is_replicated);
 }
 
-// The tables have done all that they can do in this generation.
 bool SimulatedCluster::is_at_rest() const {
   return progress_.rebalance_asked || (progress_.balanced && leavers_released() && is_replicated());
 }
@@ -357,9 +358,10 @@ void SimulatedCluster::allow_loss_of_updates(uint32_t name) {
   for (uint32_t w = 0; w < scenario_.workers_per_node; ++w) {
     for (uint32_t k = 0; k < scenario_.rows; ++k) {
       Count& count = this->count(name * scenario_.workers_per_node + w, Key{k});
-      const int64_t old = std::ranges::count_if(
+      const int64_t older_than_lag = std::ranges::count_if(
           count.when, [&](Instant at) { return at + scenario_.lag < failed_at_; });
-      count.may_lack = std::max(count.may_lack, count.added - std::max(old, count.secured));
+      count.may_lack =
+          std::max(count.may_lack, count.added - std::max(older_than_lag, count.secured));
     }
   }
 }
@@ -407,7 +409,8 @@ void SimulatedCluster::end_generation(const sim::World& world) {
   }
   members_ = std::move(members);
   leavers_ = std::move(leavers);
-  // Each generation has a clock of its own, and updates of earlier ones count as old.
+  // Simulated time restarts in each generation, so earlier updates are marked as older than the
+  // lag.
   for (Count& count : counts_) std::ranges::fill(count.when, Instant{INT64_MIN / 2});
 }
 
@@ -428,18 +431,19 @@ void SimulatedCluster::run_until_balanced(const sim::WorldOptions& world) {
 
 // ---- the checks
 
-// The reader's own cell is exact, and the others are not too large.
+// The reader's own cell must contain all its updates that cannot have been lost, and no cell may
+// contain more than was added.
 void SimulatedCluster::check_read(uint32_t cell, Key row, const float* values) {
   ++reads_;
   for (uint32_t c = 0; c < scenario_.cells(); ++c) {
     const Count& count = this->count(c, row);
-    const auto in = static_cast<int64_t>(values[c] - start(row, c));
+    const auto contained = static_cast<int64_t>(values[c] - start(row, c));
     const int64_t most = count.added + count.in_call;
     const int64_t least = c == cell ? std::max<int64_t>(0, count.added - count.may_lack) : 0;
-    if (in >= least && in <= most) continue;
+    if (contained >= least && contained <= most) continue;
     throw Violation(fmt::format(
         "generation {}: the worker of cell {} reads {} in cell {} of row {}, not {} to {}",
-        generation_, cell, in, c, row.value, least, most));
+        generation_, cell, contained, c, row.value, least, most));
   }
 }
 
@@ -455,17 +459,19 @@ void SimulatedCluster::check_owned_rows() {
   for (uint32_t k = 0; k < scenario_.rows; ++k) {
     for (uint32_t c = 0; c < scenario_.cells(); ++c) {
       const Count& count = this->count(c, Key{k});
-      const auto in = static_cast<int64_t>(rows[k][c] - start(Key{k}, c));
-      if (in >= std::max<int64_t>(0, count.added - count.may_lack) && in <= count.added) continue;
+      const auto contained = static_cast<int64_t>(rows[k][c] - start(Key{k}, c));
+      if (contained >= std::max<int64_t>(0, count.added - count.may_lack) &&
+          contained <= count.added)
+        continue;
       throw Violation(fmt::format(
           "at the end cell {} of row {} holds {}, where {} were added, of which {} may lack", c, k,
-          in, count.added, count.may_lack));
+          contained, count.added, count.may_lack));
     }
   }
   if (!progress_.rebalance_asked) check_backups(rows);
 }
 
-// Each row that has changed is on as many nodes as the table has copies, with the same values.
+// Each row that has changed must have the same values on as many nodes as the table has copies.
 void SimulatedCluster::check_backups(const std::vector<std::vector<float>>& rows) const {
   std::map<Key, uint32_t> numbers;
   for (uint32_t k = 0; k < scenario_.rows; ++k) {

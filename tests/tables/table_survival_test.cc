@@ -21,11 +21,13 @@ struct Case {
   const char* scheme;
 };
 
-std::string letters(std::string text) {
+std::string alphanumeric(std::string text) {
   std::erase_if(text, [](char c) { return !std::isalnum(c); });
   return text;
 }
-std::string name_of(const Case& c) { return letters(c.placement) + "_" + letters(c.scheme); }
+std::string name_of(const Case& c) {
+  return alphanumeric(c.placement) + "_" + alphanumeric(c.scheme);
+}
 std::string case_name(const testing::TestParamInfo<Case>& info) { return name_of(info.param); }
 
 Scenario random_scenario(uint64_t seed, const Case& c, Random& random) {
@@ -40,10 +42,10 @@ Scenario random_scenario(uint64_t seed, const Case& c, Random& random) {
   scenario.table.staleness = parse_staleness(c.scheme);
   scenario.table.placement = parse_placement(c.placement);
   scenario.table.pace = random.chance(0.3) ? Duration{} : microseconds(random.below(20'000));
-  // bf16 keeps whole numbers below 256; with few rows the counts grow beyond that.
-  const bool coded =
+  // bf16 represents whole numbers exactly only up to 256, and with few rows the counts exceed that.
+  const bool compressed =
       !scenario.table.staleness.strict && scenario.rows >= 6 && mix(seed, 13) % 3 == 0;
-  if (coded) scenario.table.coding = parse_row_coding("bf16");
+  if (compressed) scenario.table.coding = parse_row_coding("bf16");
   scenario.secures = mix(seed, 16) % 2 == 0;
   return scenario;
 }
@@ -70,15 +72,15 @@ uint32_t random_member(const SimulatedCluster& cluster, Random& random) {
   return cluster.members()[random.below(cluster.members().size())].name;
 }
 
-Instant soon(Random& random, int64_t most_us) {
-  return Instant{microseconds(static_cast<int64_t>(random.below(most_us))).ns};
+Instant random_instant(Random& random, int64_t max_us) {
+  return Instant{microseconds(static_cast<int64_t>(random.below(max_us))).ns};
 }
 
 struct FaultPlan {
-  uint32_t changes = 1;       // of the membership
+  uint32_t changes = 1;       // the number of membership changes
   bool kill = true;           // a node fails at each change
-  bool once_started = false;  // but never before workers run
-  double leave_chance = 0;    // that a node also leaves gracefully at a change
+  bool once_started = false;  // failures wait until the workers have started
+  double leave_chance = 0;    // probability that a node leaves gracefully at a change
 };
 
 struct Totals {
@@ -90,14 +92,14 @@ struct Totals {
 
 constexpr Instant kNoEnd{seconds(600).ns};
 
-// The last generations have no failures, and then everything is counted.
-void finish(SimulatedCluster& cluster, uint64_t seed) {
+// Runs the last generations without node failures, and then checks all rows and their backups.
+void finish_and_check(SimulatedCluster& cluster, uint64_t seed) {
   cluster.run_until_balanced(oracle::random_world(mix(seed, 6), cluster.parties()));
   cluster.check_rows(oracle::random_world(mix(seed, 7), cluster.parties()));
 }
 
-// Runs generations: one with all nodes, then one without the failed node, perhaps with a new one,
-// in which another node fails. Returns the number of failures.
+// Runs one generation for each change of the plan. A node may fail during the generation, and nodes
+// may join or leave after it. Returns the number of failures.
 uint64_t run_generations(SimulatedCluster& cluster, uint64_t seed, Random& random,
                          const FaultPlan& fault_plan) {
   uint64_t failures = 0;
@@ -105,7 +107,7 @@ uint64_t run_generations(SimulatedCluster& cluster, uint64_t seed, Random& rando
     const size_t nodes = cluster.members().size();
     auto world = oracle::random_world(mix(seed, 5, change), cluster.parties());
     std::vector<SimulatedCluster::Kill> kills;
-    const Instant at = soon(random, 30'000);
+    const Instant at = random_instant(random, 30'000);
     const Instant end = at + microseconds(static_cast<int64_t>(random.below(30'000)));
     const uint32_t victim = random_member(cluster, random);
     const bool once_started =
@@ -118,46 +120,47 @@ uint64_t run_generations(SimulatedCluster& cluster, uint64_t seed, Random& rando
       cluster.leave(random_member(cluster, random));
     }
   }
-  finish(cluster, seed);
+  finish_and_check(cluster, seed);
   return failures;
 }
 
 class Survival : public testing::TestWithParam<Case> {
  protected:
-  // Calls run(cluster, random) for all seeds, after shape(scenario, random) has adapted the random
-  // scenario. `run` returns the number of failures.
-  template <class Shape, class Run>
-  Totals sweep(const Seeds& some, Shape&& shape, Run&& run) {
-    Totals all;
-    for (const uint64_t seed : some) {
-      const std::string again = replay(seed);
+  // Calls run(cluster, random) for all seeds, after customise(scenario, random) has adapted the
+  // random scenario. `run` returns the number of failures.
+  template <class Customise, class Run>
+  Totals sweep(const Seeds& seed_range, Customise&& customise, Run&& run) {
+    Totals totals;
+    for (const uint64_t seed : seed_range) {
+      const std::string replay_command = replay(seed);
       Random random(mix(seed, 11));
       Scenario scenario = varied_scenario(seed, GetParam(), random);
-      shape(scenario, random);
+      customise(scenario, random);
       SimulatedCluster cluster(scenario);
       try {
-        all.failures += run(cluster, random);
-        const bool may_lose = scenario.variation.copies == 1 && all.failures > 0;
+        totals.failures += run(cluster, random);
+        const bool may_lose = scenario.variation.copies == 1 && totals.failures > 0;
         if (cluster.lost() > 0 && !may_lose) throw Violation("rows were lost");
       } catch (const std::exception& violation) {
-        ADD_FAILURE() << violation.what() << "\n" << describe(cluster) << again;
-        return all;
+        ADD_FAILURE() << violation.what() << "\n" << describe(cluster) << replay_command;
+        return totals;
       }
-      all.reads += cluster.reads();
-      all.lost += cluster.lost();
-      all.generations += cluster.generations();
+      totals.reads += cluster.reads();
+      totals.lost += cluster.lost();
+      totals.generations += cluster.generations();
     }
-    std::cout << all.failures << " failures in " << all.generations << " generations, " << all.reads
-              << " rows read, " << all.lost << " lost\n";
-    return all;
+    std::cout << totals.failures << " failures in " << totals.generations << " generations, "
+              << totals.reads << " rows read, " << totals.lost << " lost\n";
+    return totals;
   }
 
-  // The same for run_generations(). `shape` also returns what will happen.
-  template <class Shape>
-  Totals sweep(Shape&& shape) {
+  // Calls run_generations() for all seeds, with the FaultPlan that `customise` returns.
+  template <class Customise>
+  Totals sweep(Customise&& customise) {
     FaultPlan fault_plan;
     return sweep(
-        seeds_, [&](Scenario& scenario, Random& random) { fault_plan = shape(scenario, random); },
+        seeds_,
+        [&](Scenario& scenario, Random& random) { fault_plan = customise(scenario, random); },
         [&](SimulatedCluster& cluster, Random& random) {
           return run_generations(cluster, cluster.scenario().seed, random, fault_plan);
         });
@@ -166,7 +169,7 @@ class Survival : public testing::TestWithParam<Case> {
   const Seeds seeds_ = seeds(30, 70);
 };
 
-TEST_P(Survival, With_two_copies_one_failure_at_a_time_loses_and_doubles_nothing) {
+TEST_P(Survival, With_two_copies_one_failure_at_a_time_loses_no_row_and_duplicates_no_update) {
   const Totals totals = sweep([](Scenario& scenario, Random& random) {
     scenario.newcomers = static_cast<uint32_t>(random.below(3));
     return FaultPlan{.changes = 1 + static_cast<uint32_t>(random.below(3)), .leave_chance = 0.2};
@@ -177,7 +180,7 @@ TEST_P(Survival, With_two_copies_one_failure_at_a_time_loses_and_doubles_nothing
   }
 }
 
-TEST_P(Survival, Nodes_that_join_or_leave_at_any_moment_lose_and_double_nothing_with_one_copy) {
+TEST_P(Survival, With_one_copy_no_update_is_lost_or_duplicated_when_nodes_join_or_leave) {
   const Totals totals = sweep([](Scenario& scenario, Random& random) {
     scenario.variation.copies = 1;
     scenario.newcomers = 2;
@@ -199,7 +202,7 @@ TEST_P(Survival, With_one_copy_only_the_rows_of_a_failed_node_are_reset) {
   }
 }
 
-// The table counts as large, so its partitions are copied behind the training.
+// Makes the table count as large, so that its partitions are copied while the workers train.
 void make_large(Scenario& scenario, Random& random) {
   scenario.nodes =
       std::max(scenario.variation.many_nodes, 3 + static_cast<uint32_t>(random.below(3)));
@@ -217,12 +220,12 @@ uint64_t run_with_migrations(SimulatedCluster& cluster, Random& random, uint32_t
   uint64_t failures = 0;
   for (uint32_t change = 0; change < 6; ++change) {
     const size_t nodes = cluster.members().size();
-    const int64_t most_us = random.chance(0.2) ? 900'000 : random.chance(0.5) ? 60'000 : 10'000;
-    const Instant end = soon(random, most_us);
+    const int64_t max_us = random.chance(0.2) ? 900'000 : random.chance(0.5) ? 60'000 : 10'000;
+    const Instant end = random_instant(random, max_us);
     std::vector<SimulatedCluster::Kill> kills;
     const uint32_t victim = random_member(cluster, random);
     if (!cluster.is_needed(victim) && nodes > 1 && random.chance(0.7)) {
-      // Just before the end, or at the moment at which the workers start.
+      // The node fails shortly before the end, or at the moment at which the workers start.
       const bool at_start = mix(seed, 17, change) % 3 == 0;
       kills.push_back({victim, Instant{at_start ? 0 : end.ns / 10 * 9}, at_start});
     }
@@ -235,20 +238,20 @@ uint64_t run_with_migrations(SimulatedCluster& cluster, Random& random, uint32_t
       cluster.leave(random_member(cluster, random));
     }
   }
-  finish(cluster, seed);
+  finish_and_check(cluster, seed);
   return failures;
 }
 
-TEST_P(Survival, Rows_that_move_behind_the_training_lose_and_double_nothing) {
-  const Seeds some = seeds(20, 70);
+TEST_P(Survival, Migration_during_training_loses_no_row_and_duplicates_no_update) {
+  const Seeds seed_range = seeds(20, 70);
   uint32_t cut_short = 0;
-  sweep(some, make_large, [&](SimulatedCluster& cluster, Random& random) {
+  sweep(seed_range, make_large, [&](SimulatedCluster& cluster, Random& random) {
     return run_with_migrations(cluster, random, cut_short);
   });
-  EXPECT_GE(cut_short, some.size() / 4);
+  EXPECT_GE(cut_short, seed_range.size() / 4);
 }
 
-TEST(SurvivalOnTheMove, An_incomplete_handover_is_caught) {
+TEST(SurvivalDuringMigration, An_incomplete_handover_is_caught) {
   uint32_t caught = 0, cut_short = 0;
   for (uint64_t seed = 1; seed <= 20; ++seed) {
     Random random(mix(seed, 14));
@@ -265,8 +268,8 @@ TEST(SurvivalOnTheMove, An_incomplete_handover_is_caught) {
   EXPECT_GE(caught, 5u);
 }
 
-// A joiner follows node 2 in the ring, so the backups of node 2 move to it from node 0. Node 2
-// fails while they do. Returns whether all rows have survived.
+// A joining node follows node 2 in the ring, so the backups of node 2 move to it from node 0. Node
+// 2 fails during that move. Returns whether all rows have survived.
 bool survives_while_its_backups_move(uint64_t seed, Sabotage sabotage) {
   Scenario scenario{.seed = seed, .nodes = 3, .newcomers = 1, .rows = 1000, .clocks = 20};
   scenario.variation.copies = 2;
@@ -281,14 +284,14 @@ bool survives_while_its_backups_move(uint64_t seed, Sabotage sabotage) {
     const Instant at{milliseconds(2).ns};
     cluster.run_generation(world, {{2, at, true}}, at + milliseconds(5));
     EXPECT_EQ(cluster.members().size(), 3u);
-    finish(cluster, seed);
+    finish_and_check(cluster, seed);
     return cluster.lost() == 0;
   } catch (const Violation&) {
     return false;
   }
 }
 
-TEST(SurvivalOnTheMove, An_old_backup_stays_until_the_new_one_is_complete) {
+TEST(SurvivalDuringMigration, An_old_backup_stays_until_the_new_one_is_complete) {
   for (uint64_t seed = 1; seed <= 5; ++seed) {
     EXPECT_TRUE(survives_while_its_backups_move(seed, Sabotage::none)) << seed;
     EXPECT_FALSE(survives_while_its_backups_move(seed, Sabotage::dropped_too_soon)) << seed;
@@ -307,32 +310,34 @@ uint64_t fail_repeatedly(SimulatedCluster& cluster, Random& random, uint32_t& du
     cluster.run_generation(world, kills, end);
     return cluster.members().size() < nodes;
   };
-  const Instant first = soon(random, 30'000);
+  const Instant first = random_instant(random, 30'000);
   if (!run({{number, first, true}}, first + milliseconds(80))) return 0;
   uint64_t failures = 1;
   for (bool failed = true; failed && cluster.has_newcomer(); failures += failed) {
-    if (random.chance(0.5)) run({}, soon(random, 20'000));  // the others have noticed its absence
+    if (random.chance(0.5))
+      run({}, random_instant(random, 20'000));  // a generation without the node
     cluster.rejoin(number);
-    const Instant at = soon(random, random.chance(0.5) ? 3'000 : 15'000);
+    const Instant at = random_instant(random, random.chance(0.5) ? 3'000 : 15'000);
     failed = run({{cluster.members().back().name, at}}, at + milliseconds(5));
     during_restore += failed && (!cluster.started() || cluster.cut_short());
   }
-  finish(cluster, seed);
+  finish_and_check(cluster, seed);
   return failures;
 }
 
 TEST_P(Survival, A_node_that_fails_rejoins_and_fails_again_during_the_restore_loses_no_row) {
-  const Seeds some = seeds(8, 16);
+  const Seeds seed_range = seeds(8, 16);
   uint32_t during_restore = 0;
-  const auto shape = [](Scenario& scenario, Random& random) {
+  const auto customise = [](Scenario& scenario, Random& random) {
     scenario.newcomers = 2;
     if (random.chance(0.5)) make_large(scenario, random);
   };
-  const Totals totals = sweep(some, shape, [&](SimulatedCluster& cluster, Random& random) {
-    return fail_repeatedly(cluster, random, during_restore);
-  });
+  const Totals totals =
+      sweep(seed_range, customise, [&](SimulatedCluster& cluster, Random& random) {
+        return fail_repeatedly(cluster, random, during_restore);
+      });
   EXPECT_EQ(totals.lost, 0u);
-  EXPECT_GE(during_restore, some.size() / 4);
+  EXPECT_GE(during_restore, seed_range.size() / 4);
 }
 
 // Each member owns between four fifths and six fifths of an equal share.
@@ -348,7 +353,7 @@ void expect_equal_shares(const SimulatedCluster& cluster) {
   }
 }
 
-TEST(SurvivalBalance, A_joiner_takes_its_share_and_that_of_a_leaver_is_spread_over_the_others) {
+TEST(SurvivalBalance, Partitions_are_spread_evenly_after_a_node_joins_and_after_one_leaves) {
   for (uint64_t seed = 0; seed < 8; ++seed) {
     const bool large = seed & 1;
     Scenario scenario{.seed = seed, .nodes = 3, .newcomers = 1, .rows = 1000, .clocks = 20};
@@ -371,10 +376,10 @@ TEST(SurvivalBalance, A_joiner_takes_its_share_and_that_of_a_leaver_is_spread_ov
   }
 }
 
-// The network is calm, so the test knows which changes belong to the last round.
-TEST_P(Survival, Of_a_failed_node_only_the_last_changes_are_lost) {
+// No network faults are injected, so all updates older than `lag` must have reached the backup.
+TEST_P(Survival, Only_the_last_changes_of_a_failed_node_are_lost) {
   for (const uint64_t seed : seeds(11, 11)) {
-    const std::string again = replay(seed);
+    const std::string replay_command = replay(seed);
     Random random(mix(seed, 12));
     Scenario scenario = varied_scenario(seed, GetParam(), random);
     scenario.secures = false;
@@ -393,7 +398,7 @@ TEST_P(Survival, Of_a_failed_node_only_the_last_changes_are_lost) {
       cluster.run_until_balanced(world);
       cluster.check_rows(world);
     } catch (const std::exception& violation) {
-      FAIL() << violation.what() << "\n" << describe(cluster) << again;
+      FAIL() << violation.what() << "\n" << describe(cluster) << replay_command;
     }
   }
 }
@@ -424,18 +429,18 @@ TEST_P(Survival, The_bookkeeping_does_not_grow_with_time) {
 
 struct Control {
   Sabotage sabotage;
-  Case what;
+  Case setting;
   const char* name;
 };
 class SurvivalControl : public testing::TestWithParam<Control> {};
 
-TEST_P(SurvivalControl, Is_caught_by_a_storm) {
+TEST_P(SurvivalControl, The_defect_is_caught_by_the_oracle) {
   constexpr uint64_t tried = 40;
   uint64_t caught = 0;
   std::string example;
   for (uint64_t seed = 1; seed <= tried; ++seed) {
     Random random(mix(seed, 11));
-    Scenario scenario = random_scenario(seed, GetParam().what, random);
+    Scenario scenario = random_scenario(seed, GetParam().setting, random);
     scenario.nodes = std::max(scenario.nodes, 3U);
     scenario.table.sabotage = GetParam().sabotage;
     try {

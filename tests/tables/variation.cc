@@ -5,15 +5,15 @@
 namespace hemiola::oracle {
 
 void Variation::apply(TableOptions& table) const {
-  if (table.placement.rotates()) return;  // rotated tables are dense, and they add
+  if (table.placement.rotates()) return;  // these must be dense and have no optimizer
   if (sparse) table.spec.rows = 0;
   if (optimizer) table.spec.optimizer = sgd(1);
 }
 
 TableSetup Variation::setup(std::vector<TableOptions> tables, Sampling sampling) const {
-  TableSetup made{std::move(tables), std::move(sampling), copies};
-  if (tiny_cache) made.cache_bytes = 0;
-  return made;
+  TableSetup result{std::move(tables), std::move(sampling), copies};
+  if (tiny_cache) result.cache_bytes = 0;
+  return result;
 }
 
 std::string Variation::describe() const {
@@ -33,7 +33,8 @@ Variation random_variation(uint64_t seed, std::string_view name_of_case) {
   variation.optimizer = random.chance(0.2);
   variation.copies = random.chance(0.2) ? 2 : 1;
   if (random.chance(0.02)) variation.many_nodes = 9 + static_cast<uint32_t>(random.below(12));
-  if (random.chance(0.001)) variation.many_nodes = 64;  // it takes as long as a hundred other jobs
+  // Jobs with 64 nodes are rare, because each takes as long as a hundred other jobs.
+  if (random.chance(0.001)) variation.many_nodes = 64;
   return variation;
 }
 

@@ -19,12 +19,12 @@ std::vector<Key> Plan::pushed(uint32_t table, WorkerId worker, uint32_t clock) c
 }
 
 TableSetup Plan::make_setup() const {
-  std::vector<TableOptions> made = tables;
-  for (uint32_t t = 0; t < made.size(); ++t) {
-    made[t].spec = {.name = "table" + std::to_string(t), .rows = rows, .row_length = cells()};
-    variation.apply(made[t]);
+  std::vector<TableOptions> options = tables;
+  for (uint32_t t = 0; t < options.size(); ++t) {
+    options[t].spec = {.name = "table" + std::to_string(t), .rows = rows, .row_length = cells()};
+    variation.apply(options[t]);
   }
-  return variation.setup(std::move(made));
+  return variation.setup(std::move(options));
 }
 
 Expected::Expected(const Plan& plan)
@@ -56,11 +56,11 @@ class Worker {
         client_(tables, port),
         random_(mix(plan.seed, 77, port.worker().value)),
         own_(plan.tables.size(), std::vector<float>(plan.rows)),
-        wanted_(plan.tables.size()) {}
+        intended_reads_(plan.tables.size()) {}
 
   void run() {
     for (phase_ = 0; phase_ < plan_.phases; ++phase_) {
-      base_ = client_->clock();
+      phase_start_clock_ = client_->clock();
       for (uint32_t tick = 0; tick <= plan_.ticks; ++tick) {
         if (tick > 0) {
           finish_clock();
@@ -73,7 +73,7 @@ class Worker {
       client_->barrier();
       at_barrier_ = true;
       for (uint32_t t = 0; t < tables_.size(); ++t) read_all(t);
-      client_->barrier();  // nobody adds before all have read
+      client_->barrier();  // no worker may change a row until all have checked it
       at_barrier_ = false;
     }
     for (const TableStats& stats : client_->stats()) {
@@ -86,7 +86,7 @@ class Worker {
  private:
   uint32_t plan_clock() const {
     return phase_ * plan_.clocks_in_phase() +
-           static_cast<uint32_t>(client_->clock().value - base_.value);
+           static_cast<uint32_t>(client_->clock().value - phase_start_clock_.value);
   }
   WorkerId self() const { return port_.worker(); }
   const StalenessRule& rule(uint32_t table) const { return plan_.tables[table].staleness; }
@@ -116,7 +116,7 @@ class Worker {
   void read(uint32_t table);
   void read_all(uint32_t table);
   void check(uint32_t table, Key key, const float* row);
-  void check_cell(uint32_t table, WorkerId of, uint32_t clock, float seen, float final_count,
+  void check_cell(uint32_t table, WorkerId writer, uint32_t clock, float seen, float final_count,
                   Key key);
 
   WorkerPort& port_;
@@ -126,15 +126,16 @@ class Worker {
   Ledger& ledger_;
   NumberedClient client_;
   Random random_;
-  std::vector<std::vector<float>> own_;   // by table and row: what was added in the present clock
-  std::vector<std::vector<Key>> wanted_;  // by table: the last intent for reads
-  Clock base_;                            // the clock at which the phase began
+  std::vector<std::vector<float>> own_;  // by table and row: what this worker added in this clock
+  std::vector<std::vector<Key>> intended_reads_;  // by table: the keys of the last read intent
+  Clock phase_start_clock_;
   uint32_t phase_ = 0;
   bool at_barrier_ = false;
   uint64_t missing_and_extra_ = 0;
 };
 
-// Condition 1: no worker starts a clock further ahead of the slowest than the tightest bound.
+// Checks the first condition of SSP: no worker is further ahead of the slowest worker than the
+// smallest staleness bound of the tables allows.
 void Worker::start_clock() {
   for (auto& counts : own_) std::fill(counts.begin(), counts.end(), 0.0f);
   if (ledger_.clocks.empty()) return;
@@ -147,21 +148,22 @@ void Worker::start_clock() {
 }
 
 void Worker::one_clock() {
-  struct Step {
+  struct Operation {
     uint32_t table;
     Key key;
     bool read;
   };
-  std::vector<Step> steps;
+  std::vector<Operation> operations;
   for (uint32_t t = 0; t < tables_.size(); ++t) {
     if (plan_.intents > 0) intend(t);
-    for (const Key key : plan_.pushed(t, self(), plan_clock())) steps.push_back({t, key, false});
-    for (uint32_t r = 0; r < plan_.reads; ++r) steps.push_back({t, Key{0}, true});
+    for (const Key key : plan_.pushed(t, self(), plan_clock()))
+      operations.push_back({t, key, false});
+    for (uint32_t r = 0; r < plan_.reads; ++r) operations.push_back({t, Key{0}, true});
   }
-  shuffle(steps, random_);
-  for (const Step& step : steps) {
+  shuffle(operations, random_);
+  for (const Operation& operation : operations) {
     pause();
-    step.read ? read(step.table) : add(step.table, step.key);
+    operation.read ? read(operation.table) : add(operation.table, operation.key);
   }
 }
 
@@ -173,8 +175,8 @@ std::vector<Key> Worker::draw() {
   return keys;
 }
 
-// Announces pushes of this clock and later ones, and reads. Some intents are late, far too early,
-// too long, or for rows that are not used.
+// Announces intents for reads, and for the pushes of this clock and later ones. Some intents are
+// late, far too early, too long, or for rows that are not used.
 void Worker::intend(uint32_t table) {
   const TableId id{table};
   const Clock now = client_->clock();
@@ -185,8 +187,8 @@ void Worker::intend(uint32_t table) {
                    now + (ahead + 1 + static_cast<int32_t>(random_.below(2))));
   }
   if (random_.chance(plan_.intents)) {
-    wanted_[table] = draw();
-    client_.intend(id, wanted_[table], now, now + 2);
+    intended_reads_[table] = draw();
+    client_.intend(id, intended_reads_[table], now, now + 2);
   }
   if (!random_.chance(plan_.intents / 2)) return;
   const auto first = static_cast<int32_t>(random_.below(8)) - 4;
@@ -210,7 +212,7 @@ void Worker::add(uint32_t table, Key key) {
   std::vector<float> delta(plan_.cells());
   delta[cell] = 1;
   if (!random_.chance(0.2)) return client_.push(id, {&key, 1}, delta);
-  // The same key twice in one call: both parts count.
+  // Passes the same key twice in one call. The second delta is zero and must not replace the first.
   const std::vector<Key> twice = {key, key};
   delta.resize(2 * plan_.cells());
   client_.push(id, twice, delta);
@@ -219,7 +221,7 @@ void Worker::add(uint32_t table, Key key) {
 void Worker::read(uint32_t table) {
   const TableId id{table};
   std::vector<Key> keys = draw();
-  if (!wanted_[table].empty() && random_.chance(0.5)) keys = wanted_[table];
+  if (!intended_reads_[table].empty() && random_.chance(0.5)) keys = intended_reads_[table];
   if (random_.chance(0.2)) client_.prefetch(id, keys);
   if (random_.chance(0.4)) {
     std::vector<float*> pointers(keys.size());
@@ -255,14 +257,15 @@ void Worker::check(uint32_t table, Key key, const float* row) {
   missing_and_extra_ = 0;
   const uint32_t now = plan_clock(), clocks = plan_.clocks();
   const bool at_barrier = at_barrier_;
-  for (WorkerId of{0}; of.value < plan_.workers(); ++of.value) {
-    const float* counts = &seen[plan_.cell(of, 0)];
-    const float* final_counts = expected_.row(table, key) + plan_.cell(of, 0);
+  for (WorkerId writer{0}; writer.value < plan_.workers(); ++writer.value) {
+    const float* counts = &seen[plan_.cell(writer, 0)];
+    const float* final_counts = expected_.row(table, key) + plan_.cell(writer, 0);
     for (uint32_t c = 0; c < clocks; ++c) {
-      // Between barriers, every scheme allows all of an earlier clock and nothing of a later one.
-      // That covers most cells, and check_cell() is slow under the thread sanitizer.
+      // Between barriers, every scheme allows a read to see all updates of an earlier clock and
+      // none of a later one. Most cells are like that. They are skipped, because check_cell() is
+      // slow under the thread sanitizer.
       const bool is_exact = c < now ? counts[c] == final_counts[c] : c > now && counts[c] == 0;
-      if (at_barrier || !is_exact) check_cell(table, of, c, counts[c], final_counts[c], key);
+      if (at_barrier || !is_exact) check_cell(table, writer, c, counts[c], final_counts[c], key);
     }
   }
   if (!ledger_.hashes.empty()) {
@@ -272,17 +275,17 @@ void Worker::check(uint32_t table, Key key, const float* row) {
   ledger_.missing_and_extra = std::max(ledger_.missing_and_extra, missing_and_extra_);
 }
 
-void Worker::check_cell(uint32_t table, WorkerId of, uint32_t clock, float seen, float final_count,
-                        Key key) {
+void Worker::check_cell(uint32_t table, WorkerId writer, uint32_t clock, float seen,
+                        float final_count, Key key) {
   const auto fail = [&](const char* promise) {
     violation("reads row " + std::to_string(key.value) + " of table " + std::to_string(table) +
-              " (" + rule(table).name() + "): of worker " + std::to_string(of.value) + "'s clock " +
-              std::to_string(clock) + " it sees " + std::to_string(seen) + " of " +
+              " (" + rule(table).name() + "): of worker " + std::to_string(writer.value) +
+              "'s clock " + std::to_string(clock) + " it sees " + std::to_string(seen) + " of " +
               std::to_string(final_count) + ", " + promise);
   };
   const StalenessRule& scheme = rule(table);
   const uint32_t phase_start = phase_ * plan_.clocks_in_phase();
-  const bool own = of == self();
+  const bool own = writer == self();
   if (seen > final_count) fail("more than was ever added");
   if (at_barrier_) {
     if (clock < phase_start + plan_.clocks_in_phase() && seen != final_count) {
@@ -294,8 +297,8 @@ void Worker::check_cell(uint32_t table, WorkerId of, uint32_t clock, float seen,
   if (clock < phase_start && seen != final_count) fail("although a barrier is between");
   if (clock < phase_start) return;
   if (own) {
-    const float must = clock < now ? final_count : clock == now ? own_[table][key.value] : 0;
-    if (seen != must) fail("not its own updates");
+    const float required = clock < now ? final_count : clock == now ? own_[table][key.value] : 0;
+    if (seen != required) fail("not its own updates");
     return;
   }
   if (!scheme.bounded()) return;

@@ -13,24 +13,26 @@
 namespace hemiola {
 namespace {
 
-TEST(CacheLock, Nobody_waits_for_a_process_that_is_stopped) {
+TEST(CacheLock, A_process_gives_up_waiting_if_the_holder_is_stopped) {
   const test::TempFolder folder;
   const std::string path = folder.path("lock");
-  const pid_t other = ::fork();
-  if (other == 0) {
+  const pid_t holder = ::fork();
+  if (holder == 0) {
     const CacheLock lock(path, "packs", {});
     ::raise(SIGSTOP);
     ::_exit(0);
   }
-  ASSERT_EQ(::waitpid(other, nullptr, WUNTRACED), other);
-  std::vector<std::string> said;
+  ASSERT_EQ(::waitpid(holder, nullptr, WUNTRACED), holder);
+  std::vector<std::string> messages;
   EXPECT_FALSE(CacheLock(path, "packs a.csv", [&](const std::string& line) {
-                 said.push_back(line);
+                 messages.push_back(line);
                }).held());
-  const std::string who = "waiting for process " + std::to_string(other) + ", which packs a.csv";
-  EXPECT_EQ(said, (std::vector<std::string>{who, "no longer " + who + ": it is stopped"}));
-  ::kill(other, SIGKILL);
-  ::waitpid(other, nullptr, 0);
+  const std::string waiting =
+      "waiting for process " + std::to_string(holder) + ", which packs a.csv";
+  EXPECT_EQ(messages,
+            (std::vector<std::string>{waiting, "no longer " + waiting + ": it is stopped"}));
+  ::kill(holder, SIGKILL);
+  ::waitpid(holder, nullptr, 0);
   EXPECT_TRUE(CacheLock(path, "packs a.csv", {}).held());
 }
 

@@ -57,7 +57,7 @@ class Cached : public testing::Test {
     EXPECT_EQ(set.text, "a \"text\"");
   }
 
-  size_t copies() const {
+  size_t cache_count() const {
     size_t count = 0;
     for (const std::string& name : names_in(options_.folder)) count += !name.ends_with(".lock");
     return count;
@@ -80,11 +80,11 @@ TEST_F(Cached, The_second_run_maps_what_the_first_one_has_parsed) {
   EXPECT_EQ(digests[0], digests[1]);
 }
 
-// Pages of the array that are in this process's memory.
+// Returns how many pages of the array are resident in this process's memory.
 size_t resident(const BigArray<uint32_t>& array) {
   const uint32_t page = 4096;
   std::ifstream map;
-  map.rdbuf()->pubsetbuf(nullptr, 0);  // the file is read in whole entries
+  map.rdbuf()->pubsetbuf(nullptr, 0);  // pagemap must be read in whole 8-byte entries
   map.open("/proc/self/pagemap", std::ios::binary);
   size_t count = 0;
   for (size_t at = 0; at < array.size() * 4; at += page) {
@@ -97,19 +97,19 @@ size_t resident(const BigArray<uint32_t>& array) {
   return count;
 }
 
-TEST_F(Cached, What_was_read_leaves_the_memory_at_the_limit) {
+TEST_F(Cached, Resident_pages_are_released_when_the_memory_limit_is_reached) {
   options_.memory = 200'000;
   Set set;
   read(set);
-  const auto was_read = memory_limit(
+  const auto report_read = memory_limit(
       options_, [&](DataFields& f) { f("numbers", set.numbers); }, set.numbers.size());
   EXPECT_EQ(resident(set.numbers), 0U);
   uint64_t sum = 0;
   for (const uint32_t number : set.numbers) sum += number;
   EXPECT_GT(resident(set.numbers), 50U);
-  was_read(40'000);
+  report_read(40'000);
   EXPECT_GT(resident(set.numbers), 50U);
-  was_read(10'000);
+  report_read(10'000);
   EXPECT_EQ(resident(set.numbers), 0U);
   for (const uint32_t number : set.numbers) sum -= number;
   EXPECT_EQ(sum, 0U);
@@ -124,21 +124,21 @@ TEST_F(Cached, A_small_file_is_parsed_each_time_and_has_the_same_digest) {
   EXPECT_EQ(parsed_, 2);
 }
 
-TEST_F(Cached, A_changed_file_is_read_anew_and_its_old_copy_is_gone) {
+TEST_F(Cached, A_changed_file_replaces_its_cache_and_other_settings_add_a_cache) {
   Set first, second, other;
   read(first);
   folder_.write("source.txt", "22");
   read(second);
   EXPECT_EQ(parsed_, 2);
-  EXPECT_EQ(copies(), 1U);
+  EXPECT_EQ(cache_count(), 1U);
   expect_all(first);  // it is still mapped
   options_.settings = "another way";
   read(other);
   EXPECT_EQ(parsed_, 3);
-  EXPECT_EQ(copies(), 2U);
+  EXPECT_EQ(cache_count(), 2U);
 }
 
-TEST_F(Cached, A_folder_that_gains_a_file_has_one_copy) {
+TEST_F(Cached, A_folder_that_gains_a_file_keeps_its_cache_name_with_a_new_version) {
   DataOptions data;
   data.train = folder_.path("days/");
   std::filesystem::create_directory(data.train);
@@ -151,7 +151,7 @@ TEST_F(Cached, A_folder_that_gains_a_file_has_one_copy) {
   EXPECT_NE(before.version, after.version);
 }
 
-// Changes one byte in the middle of a file of the copy.
+// Changes one byte in the middle of the cache file with this name.
 void damage(const std::string& folder, const std::string& name) {
   for (const auto& entry : std::filesystem::recursive_directory_iterator(folder)) {
     if (entry.path().filename() != name) continue;
@@ -162,20 +162,20 @@ void damage(const std::string& folder, const std::string& name) {
   }
 }
 
-TEST_F(Cached, A_damaged_copy_is_made_anew) {
-  std::string said;
-  options_.say = [&](const std::string& line) { said += line + "\n"; };
+TEST_F(Cached, A_damaged_cache_is_rebuilt) {
+  std::string messages;
+  options_.say = [&](const std::string& line) { messages += line + "\n"; };
   Set first;
   read(first);
-  int damages = 0;
+  int damaged_files = 0;
   for (const std::string name : {"numbers", "inner.names.text", "page-sums", "manifest.json"}) {
-    said.clear();
+    messages.clear();
     damage(options_.folder, name);
     Set set;
     read(set);
     expect_all(set);
-    EXPECT_EQ(parsed_, 1 + ++damages) << name;
-    EXPECT_NE(said.find("; the data cache is rebuilt"), std::string::npos) << said;
+    EXPECT_EQ(parsed_, 1 + ++damaged_files) << name;
+    EXPECT_NE(messages.find("; the data cache is rebuilt"), std::string::npos) << messages;
   }
   for (const auto& entry : std::filesystem::recursive_directory_iterator(options_.folder)) {
     if (entry.path().filename() == "numbers") std::filesystem::resize_file(entry.path(), 8);
@@ -183,10 +183,10 @@ TEST_F(Cached, A_damaged_copy_is_made_anew) {
   Set set;
   read(set);
   expect_all(set);
-  EXPECT_EQ(parsed_, 2 + damages);
+  EXPECT_EQ(parsed_, 2 + damaged_files);
 }
 
-TEST_F(Cached, Nothing_is_left_of_a_copy_that_failed) {
+TEST_F(Cached, A_parse_error_leaves_no_cache_behind) {
   Set set;
   const auto fails = [](Set& into, const Runner&) {
     into.numbers.push_back(1);
@@ -194,18 +194,18 @@ TEST_F(Cached, Nothing_is_left_of_a_copy_that_failed) {
   };
   EXPECT_THROW(read_cached(options_, cache_source_of_files({source_}), in_order, set, fails),
                Error);
-  EXPECT_EQ(copies(), 0U);
+  EXPECT_EQ(cache_count(), 0U);
 }
 
-TEST_F(Cached, Without_a_disk_the_data_stay_in_memory) {
+TEST_F(Cached, The_data_stay_in_memory_if_the_cache_folder_is_unusable) {
   folder_.write("file", "");
   options_.folder = folder_.path("file");
-  std::string said;
-  options_.say = [&](const std::string& line) { said = line; };
+  std::string messages;
+  options_.say = [&](const std::string& line) { messages = line; };
   Set set;
   read(set);
   expect_all(set);
-  EXPECT_NE(said.find("the data stay in memory"), std::string::npos) << said;
+  EXPECT_NE(messages.find("the data stay in memory"), std::string::npos) << messages;
 }
 
 }  // namespace

@@ -27,7 +27,7 @@ class DirectExchange final : public FileExchange {
   void fetch(const std::string& name, const std::string& path) override {
     if (fetches_until_failure-- == 0) throw Error("the peer has failed", ErrorCode::unavailable);
     std::string content = read(name);
-    if (damages && name.ends_with("numbers")) content[5000] ^= 1;
+    if (corrupts_download && name.ends_with("numbers")) content[5000] ^= 1;
     std::ofstream(path) << content;
     ++files_fetched;
   }
@@ -42,7 +42,7 @@ class DirectExchange final : public FileExchange {
   Locator locate;
   DirectExchange* peer = nullptr;
   int files_fetched = 0, fetches_until_failure = -1;
-  bool damages = false;
+  bool corrupts_download = false;
 };
 
 // One process of a node, whose data file and caches are in `folder`.
@@ -132,16 +132,16 @@ TEST_F(RemoteCacheTest, A_damaged_cache_is_fetched_again) {
 }
 
 TEST_F(RemoteCacheTest, A_damaged_or_incomplete_download_is_not_published) {
-  for (const bool damages : {true, false}) {
+  for (const bool corrupts_download : {true, false}) {
     CachingNode node(here_, &*owner_);
-    node.exchange->damages = damages;
-    if (!damages) node.exchange->fetches_until_failure = 3;
+    node.exchange->corrupts_download = corrupts_download;
+    if (!corrupts_download) node.exchange->fetches_until_failure = 3;
     EXPECT_THROW(node.load(), Error);
     EXPECT_TRUE(caches_here().empty());
   }
 }
 
-TEST_F(RemoteCacheTest, A_node_passes_on_what_it_has_fetched) {
+TEST_F(RemoteCacheTest, A_node_serves_fetched_data_to_other_nodes) {
   const test::TempFolder elsewhere;
   CachingNode second(here_, &*owner_), third(elsewhere, &second);
   EXPECT_THROW(third.load(), MissingFile) << "its only peer does not have the data yet";
@@ -164,7 +164,7 @@ TEST_F(RemoteCacheTest, Only_files_of_the_cache_are_served) {
   }
 }
 
-TEST(SeesFiles, Data_are_seen_if_all_their_files_are_here) {
+TEST(SeesFiles, A_node_sees_the_data_only_if_all_files_exist_locally) {
   const test::TempFolder here;
   DataOptions data;
   EXPECT_TRUE(sees_files(data));

@@ -12,38 +12,41 @@ namespace {
 
 using Holds = DetectedFormat::Holds;
 
-Holds seen(std::string_view head) { return detect_text_format(head).holds; }
+Holds detected_kind(std::string_view head) { return detect_text_format(head).holds; }
 
-TEST(LookTest, Files_are_told_apart_by_their_first_lines) {
-  EXPECT_EQ(seen("196\t242\t3\t881250949\n186\t302\t3\t891717742\n"), Holds::ratings);
-  EXPECT_EQ(seen("User-ID;ISBN;Book-Rating\n276725;034545104X;0\n"), Holds::ratings);
-  EXPECT_EQ(seen("who,what,stars\nann,dune,5\nbob,it,4.5\n"), Holds::ratings);
-  EXPECT_EQ(seen("ann,dune\nbob,it\n"), Holds::clicks);
-  EXPECT_EQ(seen("user_id,item_id,timestamp\n1,2,99\n"), Holds::clicks);
-  EXPECT_EQ(seen("alga\tisa\tentity\nfish\tisa\tanimal\n"), Holds::triples);
-  EXPECT_EQ(seen("00260881\t_hypernym\t00260622\n01332730\t_part\t03122748\n"), Holds::triples);
-  EXPECT_EQ(seen("id,object,subject,predicate\n1,b,a,r\n"), Holds::triples);
-  EXPECT_EQ(seen("-1 3:1 11:1\n+1 5:0.5\n-1\n"), Holds::libsvm);
-  EXPECT_EQ(seen("anarchism originated as a term of abuse first used"), Holds::text);
-  EXPECT_EQ(seen("It was a bright day, in April.\n\nThe clocks were striking,\nall of them.\n"),
-            Holds::text);
+TEST(FormatDetectionTest, Formats_are_distinguished_by_the_first_lines) {
+  EXPECT_EQ(detected_kind("196\t242\t3\t881250949\n186\t302\t3\t891717742\n"), Holds::ratings);
+  EXPECT_EQ(detected_kind("User-ID;ISBN;Book-Rating\n276725;034545104X;0\n"), Holds::ratings);
+  EXPECT_EQ(detected_kind("who,what,stars\nann,dune,5\nbob,it,4.5\n"), Holds::ratings);
+  EXPECT_EQ(detected_kind("ann,dune\nbob,it\n"), Holds::clicks);
+  EXPECT_EQ(detected_kind("user_id,item_id,timestamp\n1,2,99\n"), Holds::clicks);
+  EXPECT_EQ(detected_kind("alga\tisa\tentity\nfish\tisa\tanimal\n"), Holds::triples);
+  EXPECT_EQ(detected_kind("00260881\t_hypernym\t00260622\n01332730\t_part\t03122748\n"),
+            Holds::triples);
+  EXPECT_EQ(detected_kind("id,object,subject,predicate\n1,b,a,r\n"), Holds::triples);
+  EXPECT_EQ(detected_kind("-1 3:1 11:1\n+1 5:0.5\n-1\n"), Holds::libsvm);
+  EXPECT_EQ(detected_kind("anarchism originated as a term of abuse first used"), Holds::text);
+  EXPECT_EQ(
+      detected_kind("It was a bright day, in April.\n\nThe clocks were striking,\nall of them.\n"),
+      Holds::text);
 }
 
-TEST(LookTest, Tables_of_features_are_no_ratings) {
-  EXPECT_EQ(seen("id,click,hour,C1,site,app\n1,0,14102100,1005,a,b\n"), Holds::table);
-  EXPECT_EQ(seen("longitude,latitude,age,rooms\n-122.23,37.88,41.0,880.0\n"), Holds::table);
-  EXPECT_EQ(seen("0\t1\t1\t5\t0\t1382\ta\n1\t2\t0\t44\t1\t102\tb\n"), Holds::table);
-  EXPECT_EQ(seen("3430\n6906\n353160\n"), Holds::unknown);
+TEST(FormatDetectionTest, Tables_of_features_are_not_taken_for_ratings) {
+  EXPECT_EQ(detected_kind("id,click,hour,C1,site,app\n1,0,14102100,1005,a,b\n"), Holds::table);
+  EXPECT_EQ(detected_kind("longitude,latitude,age,rooms\n-122.23,37.88,41.0,880.0\n"),
+            Holds::table);
+  EXPECT_EQ(detected_kind("0\t1\t1\t5\t0\t1382\ta\n1\t2\t0\t44\t1\t102\tb\n"), Holds::table);
+  EXPECT_EQ(detected_kind("3430\n6906\n353160\n"), Holds::unknown);
 }
 
-TEST(LookTest, A_comma_may_be_the_point_of_a_number) {
-  const DetectedFormat look = detect_text_format("a;b\n3,5;7,25\n1;2,5\n");
-  EXPECT_EQ(look.holds, Holds::table);
-  EXPECT_EQ(look.columns.form.separator, ';');
+TEST(FormatDetectionTest, A_file_separated_by_semicolons_may_have_decimal_commas) {
+  const DetectedFormat format = detect_text_format("a;b\n3,5;7,25\n1;2,5\n");
+  EXPECT_EQ(format.holds, Holds::table);
+  EXPECT_EQ(format.columns.form.separator, ';');
   EXPECT_EQ(detect_text_format("ann;dune;4,5\nbob;it;3\n").holds, Holds::ratings);
 }
 
-TEST(LookTest, A_heading_of_unknown_words_is_known_by_standing_apart) {
+TEST(FormatDetectionTest, An_unknown_header_is_recognised_by_differing_from_the_data) {
   std::string clicks, facts;
   for (int i = 0; i < 400; ++i) {
     clicks += "u" + std::to_string(i / 10) + ";b" + std::to_string(i % 10) + "\n";
@@ -55,7 +58,7 @@ TEST(LookTest, A_heading_of_unknown_words_is_known_by_standing_apart) {
   EXPECT_EQ(detect_text_format("ann\tknows\tbob\n" + facts).columns.heading, 0u);
 }
 
-TEST(LookTest, Numbers_alone_may_be_facts) {
+TEST(FormatDetectionTest, Three_numeric_columns_may_be_ratings_or_triples) {
   Random random(1);
   std::string ratings, facts;
   for (int i = 0; i < 1000; ++i) {
@@ -64,15 +67,15 @@ TEST(LookTest, Numbers_alone_may_be_facts) {
     ratings += head + tail + "\t" + std::to_string(random.below(10)) + "\n";
     facts += head + std::to_string(random.below(10)) + "\t" + tail + "\n";
   }
-  EXPECT_EQ(seen(ratings), Holds::ratings);
-  EXPECT_EQ(seen(facts), Holds::triples);
+  EXPECT_EQ(detected_kind(ratings), Holds::ratings);
+  EXPECT_EQ(detected_kind(facts), Holds::triples);
   EXPECT_TRUE(detect_text_format(ratings).ambiguous);
   EXPECT_TRUE(detect_text_format(facts).ambiguous);
   EXPECT_FALSE(detect_text_format("a,b,5\nc,d,4\n").ambiguous);
 }
 
-// 200 lines: `{u}` stands for one of 20 users, `{i}` for one of 40 items, `{n}` for the number of
-// the line, `{c}` for one of two words.
+// Returns `text` followed by 200 lines of the given form, in which `{u}` stands for one of 20
+// users, `{i}` for one of 40 items, `{n}` for the line number and `{c}` for one of two classes.
 std::string lines_of(std::string_view form, std::string text = "") {
   for (int n = 0; n < 200; ++n) {
     const std::pair<std::string_view, std::string> values[] = {
@@ -89,12 +92,13 @@ std::string lines_of(std::string_view form, std::string text = "") {
   return text;
 }
 
-TEST(LookTest, Numbers_that_never_differ_are_no_ratings) {
+TEST(FormatDetectionTest, A_constant_column_is_not_taken_for_ratings) {
   const DetectedFormat liked = detect_text_format(lines_of("{u},{i},1", "user_id,item_id,liked\n"));
   EXPECT_EQ(liked.holds, Holds::clicks);
   EXPECT_EQ(liked.no_ratings, "is always 1");
-  EXPECT_EQ(seen(lines_of("{u},{i},1")), Holds::clicks);
-  EXPECT_EQ(seen("ann,dune,1\nbob,it,1\n"), Holds::ratings) << "two lines say little";
+  EXPECT_EQ(detected_kind(lines_of("{u},{i},1")), Holds::clicks);
+  EXPECT_EQ(detected_kind("ann,dune,1\nbob,it,1\n"), Holds::ratings)
+      << "two lines are too little evidence";
   const test::TempFolder folder;
   std::string sorted;
   while (sorted.size() < 100'000) sorted += lines_of("{u},{i},5");
@@ -102,23 +106,23 @@ TEST(LookTest, Numbers_that_never_differ_are_no_ratings) {
   EXPECT_EQ(look_at(folder.write("sorted", sorted + "ann,dune,4\n")).holds, Holds::ratings);
 }
 
-TEST(LookTest, Counts_and_times_are_no_ratings) {
-  EXPECT_EQ(seen(lines_of("{u},{i},{n}0", "user_id,item_id,plays\n")), Holds::clicks);
-  EXPECT_EQ(seen(lines_of("{u},{i},{n}0", "user_id,item_id,rating\n")), Holds::ratings);
-  EXPECT_EQ(seen("user_id,item_id,play_count\nann,dune,2\nbob,it,3\n"), Holds::clicks);
-  EXPECT_EQ(seen(lines_of("{u},{i},1{n}")), Holds::clicks);
-  EXPECT_EQ(seen("ann,dune,874724710\nbob,it,874724727\n"), Holds::clicks);
-  EXPECT_EQ(seen("7,55,874724710\n8,56,874724727\n"), Holds::clicks);
-  EXPECT_EQ(seen("wer,was,wann\nann,dune,874724710\nbob,it,874724727\n"), Holds::clicks);
-  EXPECT_EQ(seen("ann,dune,100\nbob,it,57\n"), Holds::ratings);
-  EXPECT_EQ(seen("1,2,-9.8\n2,3,10\n"), Holds::ratings);
+TEST(FormatDetectionTest, Counts_and_timestamps_are_not_taken_for_ratings) {
+  EXPECT_EQ(detected_kind(lines_of("{u},{i},{n}0", "user_id,item_id,plays\n")), Holds::clicks);
+  EXPECT_EQ(detected_kind(lines_of("{u},{i},{n}0", "user_id,item_id,rating\n")), Holds::ratings);
+  EXPECT_EQ(detected_kind("user_id,item_id,play_count\nann,dune,2\nbob,it,3\n"), Holds::clicks);
+  EXPECT_EQ(detected_kind(lines_of("{u},{i},1{n}")), Holds::clicks);
+  EXPECT_EQ(detected_kind("ann,dune,874724710\nbob,it,874724727\n"), Holds::clicks);
+  EXPECT_EQ(detected_kind("7,55,874724710\n8,56,874724727\n"), Holds::clicks);
+  EXPECT_EQ(detected_kind("wer,was,wann\nann,dune,874724710\nbob,it,874724727\n"), Holds::clicks);
+  EXPECT_EQ(detected_kind("ann,dune,100\nbob,it,57\n"), Holds::ratings);
+  EXPECT_EQ(detected_kind("1,2,-9.8\n2,3,10\n"), Holds::ratings);
   const DetectedFormat last =
       detect_text_format("ann,dune,1997-09-20 03:05:10\nbob,it,1997-09-21 04:00:00\n");
   EXPECT_EQ(last.holds, Holds::clicks);
   EXPECT_EQ(last.named, (ColumnNames{{"user", {"1"}}, {"item", {"2"}}}));
 }
 
-TEST(LookTest, A_time_may_stand_first) {
+TEST(FormatDetectionTest, The_first_column_may_be_a_timestamp) {
   const DetectedFormat clicks = detect_text_format(lines_of("1997-09-20 03:05:10,{u},{i}"));
   EXPECT_EQ(clicks.holds, Holds::clicks);
   EXPECT_EQ(clicks.named, (ColumnNames{{"user", {"2"}}, {"item", {"3"}}}));
@@ -126,36 +130,37 @@ TEST(LookTest, A_time_may_stand_first) {
   const DetectedFormat ratings = detect_text_format("874724710,ann,dune,4\n874724727,bob,it,5\n");
   EXPECT_EQ(ratings.holds, Holds::ratings);
   EXPECT_EQ(ratings.columns.places, (std::vector<size_t>{1, 2, 3}));
-  EXPECT_EQ(seen(lines_of("20/09/1997,Bath,{c}")), Holds::table);
+  EXPECT_EQ(detected_kind(lines_of("20/09/1997,Bath,{c}")), Holds::table);
 }
 
-TEST(LookTest, Tables_of_three_columns_are_no_facts) {
-  EXPECT_EQ(seen(lines_of("m,{n}.3%,{c}", "sex,income,bought\n")), Holds::table);
-  EXPECT_EQ(seen("m,\"$1,234.50\",yes\nf,$18.57,no\n"), Holds::table);
-  EXPECT_EQ(seen(lines_of("f,d{n},{c}", "sex,joined,bought\n")), Holds::table);
-  EXPECT_EQ(seen(lines_of("{u},knows,{i}", "wer,was,wen\n")), Holds::triples);
-  EXPECT_EQ(seen(lines_of("{u},is,{c}")), Holds::triples);
+TEST(FormatDetectionTest, Tables_of_three_columns_are_not_taken_for_triples) {
+  EXPECT_EQ(detected_kind(lines_of("m,{n}.3%,{c}", "sex,income,bought\n")), Holds::table);
+  EXPECT_EQ(detected_kind("m,\"$1,234.50\",yes\nf,$18.57,no\n"), Holds::table);
+  EXPECT_EQ(detected_kind(lines_of("f,d{n},{c}", "sex,joined,bought\n")), Holds::table);
+  EXPECT_EQ(detected_kind(lines_of("{u},knows,{i}", "wer,was,wen\n")), Holds::triples);
+  EXPECT_EQ(detected_kind(lines_of("{u},is,{c}")), Holds::triples);
 }
 
-TEST(LookTest, A_text_and_its_class_are_no_clicks) {
+TEST(FormatDetectionTest, Texts_with_class_labels_are_not_taken_for_clicks) {
   const DetectedFormat reviews =
       detect_text_format(lines_of("a good film {n},{c}", "review,sentiment\n"));
   EXPECT_EQ(reviews.holds, Holds::table);
   EXPECT_TRUE(reviews.ambiguous);
-  EXPECT_EQ(seen(lines_of("{c}\tcall me at {n} or so", "label\ttext\n")), Holds::table);
-  EXPECT_EQ(seen(lines_of("{u},{i}")), Holds::clicks);
-  EXPECT_EQ(seen(lines_of("{u},{c}")), Holds::clicks);
-  EXPECT_EQ(seen(lines_of("{n},{c}", "user_id,item_id\n")), Holds::clicks);
+  EXPECT_EQ(detected_kind(lines_of("{c}\tcall me at {n} or so", "label\ttext\n")), Holds::table);
+  EXPECT_EQ(detected_kind(lines_of("{u},{i}")), Holds::clicks);
+  EXPECT_EQ(detected_kind(lines_of("{u},{c}")), Holds::clicks);
+  EXPECT_EQ(detected_kind(lines_of("{n},{c}", "user_id,item_id\n")), Holds::clicks);
 }
 
-TEST(LookTest, Prose_has_signs_and_tables_too) {
-  EXPECT_EQ(seen("# Nodes (see `cluster`)\n\n**All** of them, 3 or 4, are *here*: one [page].\n\n"
-                 "| a node | is |\n|---|---|\n| 1 | here |\n"),
+TEST(FormatDetectionTest, Markdown_counts_as_text_but_source_code_does_not) {
+  EXPECT_EQ(detected_kind(
+                "# Nodes (see `cluster`)\n\n**All** of them, 3 or 4, are *here*: one [page].\n\n"
+                "| a node | is |\n|---|---|\n| 1 | here |\n"),
             Holds::text);
-  EXPECT_EQ(seen("{\n  x1 = 3;\n  y[2] += f(x1, 7);\n}\n"), Holds::unknown);
+  EXPECT_EQ(detected_kind("{\n  x1 = 3;\n  y[2] += f(x1, 7);\n}\n"), Holds::unknown);
 }
 
-TEST(LookTest, What_stands_in_the_first_line_can_be_asked_for) {
+TEST(FormatDetectionTest, Sample_values_come_from_the_first_record_or_are_a_frequent_word) {
   using First = std::vector<std::string>;
   EXPECT_EQ(detect_text_format("isbn,user,stars\n0X,ann,5\n").first, (First{"ann", "0X", "5"}));
   EXPECT_EQ(detect_text_format("a\tr\tb\n").first, (First{"a", "r", "b"}));
@@ -163,14 +168,14 @@ TEST(LookTest, What_stands_in_the_first_line_can_be_asked_for) {
             (First{"house"}));
 }
 
-TEST(LookTest, Labels_say_whether_there_are_classes) {
+TEST(FormatDetectionTest, Libsvm_labels_show_whether_there_are_exactly_two_classes) {
   EXPECT_TRUE(detect_text_format("+1 1:1\n-1 2:1\n1 3:1\n").two_classes);
   EXPECT_TRUE(detect_text_format("0 1:1\n1 2:1\n").two_classes);
   EXPECT_FALSE(detect_text_format("3.5 1:1\n1 2:1\n").two_classes);
   EXPECT_FALSE(detect_text_format("0 1:1\n1 2:1\n2 2:1\n").two_classes);
 }
 
-TEST(LookTest, A_file_that_is_no_text_is_refused) {
+TEST(FormatDetectionTest, Binary_and_empty_files_are_rejected_but_compressed_text_is_not) {
   const test::TempFolder folder;
   const std::string path = folder.write("images", std::string("\0\0\x08\x03", 4));
   EXPECT_EQ(test::error_of([&] { look_at(path); }),
@@ -180,8 +185,8 @@ TEST(LookTest, A_file_that_is_no_text_is_refused) {
   EXPECT_EQ(look_at(folder.write("packed", test::gzip("1 2 3\n"))).holds, Holds::ratings);
 }
 
-// The public data sets, by their names in ../shared/data.
-TEST(SlowLookDataTest, Files_from_the_wild_are_what_they_are) {
+// The paths are relative to ../shared/data.
+TEST(SlowFormatDetectionDataTest, The_formats_of_public_data_sets_are_detected) {
   const std::pair<const char*, Holds> files[] = {{"ml-100k/u.data.zst", Holds::ratings},
                                                  {"ml-1m/ratings.tsv.zst", Holds::ratings},
                                                  {"epinions/ratings.tsv.zst", Holds::ratings},
@@ -199,10 +204,10 @@ TEST(SlowLookDataTest, Files_from_the_wild_are_what_they_are) {
     GTEST_SKIP() << "../shared/data is not here";
   }
   for (const auto& [name, holds] : files) {
-    const DetectedFormat look = look_at(test::shared_data(name));
-    EXPECT_EQ(look.holds, holds) << name;
+    const DetectedFormat format = look_at(test::shared_data(name));
+    EXPECT_EQ(format.holds, holds) << name;
     if (holds == Holds::triples) {
-      EXPECT_EQ(look.columns.heading, 0u) << name;
+      EXPECT_EQ(format.columns.heading, 0u) << name;
     }
   }
 }

@@ -12,7 +12,7 @@ float amount(std::string_view text) {
   return read_amount(text, value) ? value : std::nanf("");
 }
 
-TEST(CellsTest, An_amount_may_have_thousands_a_currency_or_a_percent_sign) {
+TEST(CellsTest, An_amount_may_have_thousands_separators_a_currency_or_a_percent_sign) {
   EXPECT_EQ(amount("-12.5"), -12.5F);
   EXPECT_EQ(amount("1,234"), 1234);
   EXPECT_EQ(amount("1,234,567.5"), 1234567.5F);
@@ -27,7 +27,7 @@ TEST(CellsTest, An_amount_may_have_thousands_a_currency_or_a_percent_sign) {
   }
 }
 
-// "day month weekday hour", or "" for what is no date.
+// Returns "YYYY-MM-DD month weekday [hour]", or "" if the text is not a date.
 std::string date(std::string_view text, DateOrder order = DateOrder::year_first) {
   Date d;
   if (!read_date(text, order, d)) return "";
@@ -35,7 +35,7 @@ std::string date(std::string_view text, DateOrder order = DateOrder::year_first)
          (d.has_time ? " " + std::to_string(d.hour) : "");
 }
 
-TEST(CellsTest, A_date_stands_in_one_of_three_orders_and_may_have_a_time) {
+TEST(CellsTest, A_date_has_one_of_three_field_orders_and_may_have_a_time) {
   EXPECT_EQ(date("1970-01-01"), "1970-01-01 1 4");
   EXPECT_EQ(date("2024/2/29"), "2024-02-29 2 4");
   EXPECT_EQ(date("2023-05-31T14:05:00Z"), "2023-05-31 5 3 14");

@@ -8,7 +8,8 @@
 namespace hemiola {
 namespace {
 
-// "item user -": which role each column of the file has.
+// Returns the role of each column, as in "item user -", where "-" is an unused column. Appends
+// " below names" if the file has a header.
 std::string roles(std::string_view head, std::span<const ColumnRole> all = rating_roles()) {
   const Columns columns = find_columns(head, all, {}, "FILE");
   std::string text;
@@ -22,8 +23,8 @@ std::string roles(std::string_view head, std::span<const ColumnRole> all = ratin
   return text + (columns.heading > 0 ? " below names" : "");
 }
 
-// Headings of data sets that people have.
-TEST(ColumnsTest, Usual_names_are_known) {
+// These are headers as they occur in real data sets.
+TEST(ColumnsTest, Common_column_names_are_recognised) {
   EXPECT_EQ(roles("userId,movieId,rating,timestamp\n1,2,3.5,9\n"),
             "user item rating - below names");
   EXPECT_EQ(roles("\"User-ID\";\"ISBN\";\"Book-Rating\"\n\"1\";\"0X\";\"0\"\n"),
@@ -40,13 +41,13 @@ TEST(ColumnsTest, Usual_names_are_known) {
             "head tail relation below names");
 }
 
-TEST(ColumnsTest, Unknown_names_stand_for_the_usual_order) {
+TEST(ColumnsTest, Columns_with_unknown_names_get_their_roles_in_the_default_order) {
   EXPECT_EQ(roles("a,b,c\nann,dune,5\n"), "user item rating below names");
   EXPECT_EQ(roles("user_id,what,timestamp,liked\nann,dune,9,5\n"),
             "user item - rating below names");
 }
 
-TEST(ColumnsTest, A_first_line_that_is_like_the_others_names_nothing) {
+TEST(ColumnsTest, A_first_line_that_resembles_the_others_is_not_a_header) {
   EXPECT_EQ(roles("ann,dune,5\nbob,dune,4\n"), "user item rating");
   EXPECT_EQ(roles("A20Z,B003L\nA20Z,0435031038\n"), "user item");
   EXPECT_EQ(roles("A20Z,B003L,1997-09-20\nA21Z,0435031038,1997-09-21\n"), "user item rating");

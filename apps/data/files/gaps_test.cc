@@ -16,13 +16,13 @@ TEST(Gaps, Lines_without_a_record_are_found) {
   EXPECT_EQ(some.records, 3U);
 }
 
-TEST(Gaps, Of_sparse_examples_any_hash_begins_a_comment) {
+TEST(Gaps, In_a_libsvm_file_any_hash_sign_begins_a_comment) {
   const Gaps gaps = gaps_in("1 1:1\n#no\n\n0 2:1 # yes\n", {});
   EXPECT_EQ(gaps.at, (At{1, 1}));
   EXPECT_EQ(gaps.records, 2U);
 }
 
-TEST(Gaps, Parts_of_a_file_add_up) {
+TEST(Gaps, The_gaps_of_consecutive_parts_can_be_combined) {
   Gaps gaps = gaps_in("a\n\n", {});
   gaps.add(gaps_in("b\n\nc\n", {}));
   EXPECT_EQ(gaps.at, (At{1, 2}));

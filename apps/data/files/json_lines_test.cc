@@ -8,7 +8,7 @@
 namespace hemiola {
 namespace {
 
-// What readers of lines see of a file.
+// Writes the text to a file and returns what Chunks reads from that file.
 std::string as_csv(const std::string& text) {
   const test::TempFolder folder;
   Chunks chunks(folder.write("file", text), 64);
@@ -18,7 +18,7 @@ std::string as_csv(const std::string& text) {
   return all;
 }
 
-TEST(JsonLines, Objects_are_records_below_a_heading_of_their_keys) {
+TEST(JsonLines, Objects_become_csv_records_with_their_keys_as_the_header) {
   EXPECT_EQ(as_csv("{\"user\": \"ann\", \"n\": 4.5}\n{\"n\": null, \"user\": \"b, \\\"c\\\"\\n\"}\n"
                    "{\"user\": 17, \"tags\": [1, 2]}"),
             "user,n\nann,4.5\n\"b, \"\"c\"\" \",\n17,\n");
@@ -26,13 +26,13 @@ TEST(JsonLines, Objects_are_records_below_a_heading_of_their_keys) {
             "a,b\n1,\n\n\"{\"\"a\"\" 2}\"\ntrue,-3\n");
 }
 
-TEST(JsonLines, Files_that_have_none_stay_as_they_are) {
+TEST(JsonLines, Files_in_other_formats_are_left_unchanged) {
   for (const std::string text : {"{\n \"a\": 1\n}\n", "[1, 2]\n", "{x} 1\n", "{", ""}) {
     EXPECT_EQ(as_csv(text), text);
   }
 }
 
-TEST(JsonLines, Any_number_of_lines_comes_through) {
+TEST(JsonLines, A_long_file_is_converted_completely_also_when_compressed) {
   std::string text, want = "a,b\n";
   for (int i = 0; i < 50'000; ++i) {
     const std::string n = std::to_string(i);

@@ -38,7 +38,7 @@ std::string numbered_lines(size_t lines) {
   return text;
 }
 
-TEST(LinesTest, Chunks_put_together_are_the_file_and_end_at_line_ends) {
+TEST(LinesTest, Chunks_cover_the_whole_file_and_end_at_line_ends) {
   const test::TempFolder folder;
   std::string text = numbered_lines(3000);
   for (const bool newline_at_end : {true, false}) {
@@ -83,7 +83,7 @@ TEST(LinesTest, The_first_broken_line_is_named_by_its_number_in_the_file) {
   }
 }
 
-TEST(LinesTest, What_cannot_be_read_is_reported_after_the_lines_before_it) {
+TEST(LinesTest, A_read_error_is_reported_after_the_preceding_lines_are_parsed) {
   const test::TempFolder folder;
   const std::string compressed = test::gzip(numbered_lines(12'345));
   const std::string path = folder.write("lines.gz", compressed.substr(0, compressed.size() - 9));
@@ -107,7 +107,7 @@ TEST(LinesTest, A_file_without_line_ends_is_refused_in_bounded_memory) {
               }).starts_with(path + " has a line of over 64 MB: is it a text file?"));
 }
 
-TEST(LinesTest, Lines_are_shown_so_that_a_terminal_survives) {
+TEST(LinesTest, Lines_in_messages_are_escaped_and_truncated) {
   const std::string text = "first\nsec\tond\x1b[2J\xff\r\nthird";
   EXPECT_EQ(shown_line(text, text.data()), "`first`");
   EXPECT_EQ(shown_line(text, text.data() + 5), "`first`");

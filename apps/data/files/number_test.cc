@@ -9,14 +9,14 @@
 namespace hemiola::number {
 namespace {
 
-// Tests the text alone, and followed by more text, which takes the fast paths.
+// Parses the text both alone and followed by more text, because the fast paths need longer input.
 void expect_uint(const std::string& text, uint64_t value) {
   for (const std::string tail : {"", " and so on, far enough away"}) {
     const std::string all = text + tail;
     uint64_t out = 0;
-    const char* behind = parse_uint(all.data(), all.data() + all.size(), out);
-    ASSERT_NE(behind, nullptr) << all;
-    EXPECT_EQ(behind - all.data(), static_cast<long>(text.size())) << all;
+    const char* parsed_end = parse_uint(all.data(), all.data() + all.size(), out);
+    ASSERT_NE(parsed_end, nullptr) << all;
+    EXPECT_EQ(parsed_end - all.data(), static_cast<long>(text.size())) << all;
     EXPECT_EQ(out, value) << all;
   }
 }
@@ -25,9 +25,9 @@ void expect_float(const std::string& text, float value) {
   for (const std::string tail : {"", " ", "\tand so on, far enough away"}) {
     const std::string all = text + tail;
     float out = 0;
-    const char* behind = parse_float(all.data(), all.data() + all.size(), out);
-    ASSERT_NE(behind, nullptr) << all;
-    EXPECT_EQ(behind - all.data(), static_cast<long>(text.size())) << all;
+    const char* parsed_end = parse_float(all.data(), all.data() + all.size(), out);
+    ASSERT_NE(parsed_end, nullptr) << all;
+    EXPECT_EQ(parsed_end - all.data(), static_cast<long>(text.size())) << all;
     EXPECT_EQ(out, value) << all;
   }
 }
@@ -53,7 +53,7 @@ TEST(NumberTest, Integers_of_every_length_are_read) {
   expect_uint("00000000000000000000000017", 17);
 }
 
-TEST(NumberTest, What_is_no_integer_is_refused) {
+TEST(NumberTest, Text_that_is_not_an_unsigned_64_bit_integer_is_rejected) {
   for (const std::string text :
        {"", "-1", "+1", "x1", " 1", ":", "18446744073709551616", "99999999999999999999999"}) {
     for (const std::string tail : {"", " and so on"}) {
@@ -102,7 +102,7 @@ TEST(NumberTest, Common_spellings_are_read) {
   expect_float("+1E-3", 0.001F);
 }
 
-TEST(NumberTest, What_is_no_finite_number_is_refused) {
+TEST(NumberTest, Text_that_is_not_a_finite_float_is_rejected) {
   for (const char* text : {"", "x", "-", "+", "+-1", ".", "e5", "nan", "-nan", "inf", "-inf",
                            "infinity", "1e39", "-1e39", "1e999"}) {
     expect_no_float(text);

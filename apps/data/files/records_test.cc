@@ -20,12 +20,12 @@ TEST(RecordsTest, Columns_are_separated_as_the_form_says) {
   const Records two = {{"a", "b c", ""}, {"1", "2", "3"}};
   EXPECT_EQ(read("a,b c,\n1, 2 ,3\r\n", {','}), two);
   EXPECT_EQ(read("a::b c::\n\n1::2::3", {':'}), two);
-  EXPECT_EQ(read("a\tb c\t\n1 2 3\n", {'\t'}), two);  // the second has no tab
+  EXPECT_EQ(read("a\tb c\t\n1 2 3\n", {'\t'}), two);  // the second line has no tab
   EXPECT_EQ(read(" a  b\tc \n \n", {' '}), (Records{{"a", "b", "c"}}));
   EXPECT_EQ(read("", {','}), Records{});
 }
 
-TEST(RecordsTest, Quotes_hold_separators_line_ends_and_quotes) {
+TEST(RecordsTest, A_quoted_column_may_contain_separators_line_breaks_and_quotes) {
   const RecordForm csv{',', true};
   EXPECT_EQ(read("\"a,b\",\"c\"\"d\"\"\", \"\" ,e\n", csv), (Records{{"a,b", "c\"d\"", "", "e"}}));
   EXPECT_EQ(read("1,\"two\nlines\",3\r\n4,5,6\n", csv),
@@ -33,14 +33,14 @@ TEST(RecordsTest, Quotes_hold_separators_line_ends_and_quotes) {
   EXPECT_EQ(read("\"a\",b\n", {','}), (Records{{"\"a\"", "b"}}));
 }
 
-TEST(RecordsTest, A_quote_at_another_place_is_a_character) {
+TEST(RecordsTest, A_quote_that_does_not_enclose_a_column_is_an_ordinary_character) {
   const RecordForm csv{',', true};
   EXPECT_EQ(read("12\" disk,5\n", csv), (Records{{"12\" disk", "5"}}));
   EXPECT_EQ(read("\"Weird Al\" Yankovic,5\n", csv), (Records{{"\"Weird Al\" Yankovic", "5"}}));
   EXPECT_EQ(read("\"open,5\n1,2\n", csv), (Records{{"\"open", "5"}, {"1", "2"}}));
 }
 
-TEST(RecordsTest, Lines_are_counted_with_those_in_quotes) {
+TEST(RecordsTest, Line_numbers_count_line_breaks_inside_quotes) {
   RecordReader reader("a\n\n\"b\nc\nd\",e\nf", {',', true}, 10);
   std::vector<uint64_t> lines;
   while (reader.next()) lines.push_back(reader.line());
@@ -48,15 +48,16 @@ TEST(RecordsTest, Lines_are_counted_with_those_in_quotes) {
   EXPECT_EQ(reader.lines(), 16u);
 }
 
-// Wherever a text is cut, its whole records and the rest give the same as the text.
-TEST(RecordsTest, A_cut_does_not_part_a_record) {
+// For every prefix of a text, reading the prefix's complete records and then the rest of the text
+// must give the same records as reading the text at once.
+TEST(RecordsTest, Cutting_a_text_after_its_whole_records_never_splits_a_record) {
   Random random(5);
   const RecordForm csv{',', true};
   for (int round = 0; round < 300; ++round) {
     std::string text;
     const std::string_view pieces[] = {"a", "\"", "\"\"", ",", "\n", ",\"", "\",", " ", "\r\n"};
     for (int i = 0; i < 30; ++i) text += pieces[random.below(std::size(pieces))];
-    // Behind it no quote is open.
+    // This suffix closes any quote that is still open.
     text += "\"\n\"x\",y\n";
     const Records all = read(text, csv);
     for (size_t cut = 0; cut <= text.size(); ++cut) {

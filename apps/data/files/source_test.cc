@@ -13,7 +13,7 @@ namespace {
 
 using test::error_of;
 
-std::string slurp(const std::string& path, size_t step = 1 << 16) {
+std::string read_in_steps(const std::string& path, size_t step = 1 << 16) {
   const auto source = open_source(path);
   std::string all, piece(step, '\0');
   while (const size_t n = source->read(piece.data(), step)) all.append(piece, 0, n);
@@ -27,9 +27,9 @@ std::string long_text() {
   return text;
 }
 
-class DataCacheTest : public testing::TestWithParam<const char*> {
+class CompressedSourceTest : public testing::TestWithParam<const char*> {
  protected:
-  std::string pack(const std::string& text) const {
+  std::string compressed(const std::string& text) const {
     const std::string kind = GetParam();
     return kind == "gzip"   ? test::gzip(text)
            : kind == "zstd" ? test::zstd(text)
@@ -38,58 +38,62 @@ class DataCacheTest : public testing::TestWithParam<const char*> {
   test::TempFolder folder_;
 };
 
-TEST_P(DataCacheTest, A_compressed_file_is_read_as_its_text_whatever_its_name) {
+TEST_P(CompressedSourceTest, A_compressed_file_is_decompressed_regardless_of_its_name) {
   const std::string text = long_text();
-  const std::string path = folder_.write("ratings.txt", pack(text));
-  EXPECT_TRUE(slurp(path) == text);
-  EXPECT_TRUE(slurp(path, 777) == text);
+  const std::string path = folder_.write("ratings.txt", compressed(text));
+  EXPECT_TRUE(read_in_steps(path) == text);
+  EXPECT_TRUE(read_in_steps(path, 777) == text);
 }
 
-TEST_P(DataCacheTest, Streams_one_after_the_other_are_one_file) {
-  EXPECT_EQ(slurp(folder_.write("two", pack("one\n") + pack("two\n"))), "one\ntwo\n");
-  EXPECT_EQ(slurp(folder_.write("none", pack("") + pack("two\n"))), "two\n");
+TEST_P(CompressedSourceTest, Concatenated_streams_are_read_as_one_file) {
+  EXPECT_EQ(read_in_steps(folder_.write("two", compressed("one\n") + compressed("two\n"))),
+            "one\ntwo\n");
+  EXPECT_EQ(read_in_steps(folder_.write("none", compressed("") + compressed("two\n"))), "two\n");
 }
 
-TEST_P(DataCacheTest, An_empty_text_compressed_is_empty) {
-  EXPECT_EQ(slurp(folder_.write("empty", pack(""))), "");
+TEST_P(CompressedSourceTest, A_compressed_empty_text_is_read_as_empty) {
+  EXPECT_EQ(read_in_steps(folder_.write("empty", compressed(""))), "");
 }
 
-TEST_P(DataCacheTest, A_file_cut_off_anywhere_is_reported) {
-  const std::string whole = pack(long_text().substr(0, 20'000));
+TEST_P(CompressedSourceTest, A_file_cut_off_anywhere_is_reported) {
+  const std::string whole = compressed(long_text().substr(0, 20'000));
   const size_t step = whole.size() / 97;
   for (size_t size = 8; size < whole.size(); size += step) {
     const std::string path = folder_.write("cut.gz", whole.substr(0, size));
-    EXPECT_EQ(error_of([&] { slurp(path); }), path + " ends in the middle of the compressed data");
+    EXPECT_EQ(error_of([&] { read_in_steps(path); }),
+              path + " ends in the middle of the compressed data");
   }
   const std::string path = folder_.write("cut.gz", whole.substr(0, whole.size() - 1));
-  EXPECT_EQ(error_of([&] { slurp(path); }), path + " ends in the middle of the compressed data");
+  EXPECT_EQ(error_of([&] { read_in_steps(path); }),
+            path + " ends in the middle of the compressed data");
 }
 
-TEST_P(DataCacheTest, A_flipped_bit_is_reported) {
-  std::string whole = pack(long_text().substr(0, 200'000));
+TEST_P(CompressedSourceTest, A_flipped_bit_is_reported) {
+  std::string whole = compressed(long_text().substr(0, 200'000));
   whole[whole.size() / 2] = static_cast<char>(whole[whole.size() / 2] ^ 0x10);
   const std::string path = folder_.write("bent", whole);
-  const std::string error = error_of([&] { slurp(path); });
+  const std::string error = error_of([&] { read_in_steps(path); });
   // Without a checksum, zstd may not notice the damage and give a wrong text.
   if (std::string("zstd") == GetParam() && error == "no error") return;
   EXPECT_TRUE(error.starts_with(path + " is damaged: ") || error.find(" ends in") < 999) << error;
 }
 
-TEST_P(DataCacheTest, Rubbish_behind_the_compressed_data_is_reported) {
-  const std::string path = folder_.write("tail", pack("one\n") + "rubbish that is not packed");
-  EXPECT_TRUE(error_of([&] { slurp(path); }).starts_with(path + " is damaged: "));
+TEST_P(CompressedSourceTest, Garbage_after_the_compressed_data_is_reported) {
+  const std::string path =
+      folder_.write("tail", compressed("one\n") + "rubbish that is not packed");
+  EXPECT_TRUE(error_of([&] { read_in_steps(path); }).starts_with(path + " is damaged: "));
 }
 
-INSTANTIATE_TEST_SUITE_P(All, DataCacheTest, testing::Values("gzip", "zstd", "bzip2"),
+INSTANTIATE_TEST_SUITE_P(All, CompressedSourceTest, testing::Values("gzip", "zstd", "bzip2"),
                          [](const auto& kind) { return std::string(kind.param); });
 
 TEST(SourceTest, A_plain_file_is_read_as_it_is) {
   const test::TempFolder folder;
   const std::string text = long_text();
-  EXPECT_TRUE(slurp(folder.write("plain.gz", text)) == text);
-  EXPECT_TRUE(slurp(folder.write("plain", text), 5) == text);
-  EXPECT_EQ(slurp(folder.write("short", "1")), "1");
-  EXPECT_EQ(slurp(folder.write("empty", "")), "");
+  EXPECT_TRUE(read_in_steps(folder.write("plain.gz", text)) == text);
+  EXPECT_TRUE(read_in_steps(folder.write("plain", text), 5) == text);
+  EXPECT_EQ(read_in_steps(folder.write("short", "1")), "1");
+  EXPECT_EQ(read_in_steps(folder.write("empty", "")), "");
 }
 
 TEST(SourceTest, A_pipe_is_read_too) {
@@ -98,7 +102,7 @@ TEST(SourceTest, A_pipe_is_read_too) {
   ASSERT_EQ(mkfifo(path.c_str(), 0600), 0);
   const std::string text = long_text();
   std::thread writer([&] { std::ofstream(path, std::ios::binary) << test::gzip(text); });
-  EXPECT_TRUE(slurp(path) == text);
+  EXPECT_TRUE(read_in_steps(path) == text);
   writer.join();
 }
 
@@ -126,7 +130,7 @@ TEST(SourceTest, A_list_names_files_and_patterns) {
   EXPECT_EQ(error_of([&] { listed_files(" ,"); }), "` ,` names no file");
 }
 
-TEST(SourceTest, A_packing_that_is_not_known_is_named) {
+TEST(SourceTest, An_unsupported_compression_format_is_named_in_the_error) {
   const test::TempFolder folder;
   const std::string xz = folder.write("a.xz", std::string("\xFD"
                                                           "7zXZ\0\0",

@@ -9,13 +9,13 @@
 namespace hemiola {
 namespace {
 
-TEST(FashionMnist, What_is_missing_is_reported_with_what_brings_it) {
+TEST(FashionMnist, Missing_files_are_reported_with_the_package_to_install) {
   EXPECT_EQ(test::error_of([] { require_fashion_mnist("/no/such/images"); }),
             "Fashion-MNIST is not on this machine (/no/such/images is missing); `apt-get install "
             "dataset-fashion-mnist` brings it");
 }
 
-TEST(SlowFashionMnist, It_is_as_published_and_can_be_written_unpacked) {
+TEST(SlowFashionMnist, The_data_have_the_published_sizes_and_can_be_written_uncompressed) {
   if (!std::filesystem::exists(fashion_mnist_train())) {
     GTEST_SKIP() << "dataset-fashion-mnist is not installed";
   }
@@ -24,8 +24,8 @@ TEST(SlowFashionMnist, It_is_as_published_and_can_be_written_unpacked) {
   EXPECT_EQ(data.test.size(), 10'000u);
   EXPECT_EQ(data.train.classes, 10u);
   EXPECT_EQ(data.train.labels[0], 9);
-  const test::TempFolder place;
-  const std::string folder = place.path("new/fashion");
+  const test::TempFolder temp;
+  const std::string folder = temp.path("new/fashion");
   write_fashion_mnist(folder, data);
   const Images again = read_images(folder + "/t10k-images-idx3-ubyte", "");
   EXPECT_EQ(again.pixels, data.test.pixels);

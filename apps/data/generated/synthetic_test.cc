@@ -14,16 +14,17 @@ namespace {
 using test::error_of;
 
 // The planted model's log-loss, computed from the returned weights.
-double log_loss(const SparseExamples& on, const std::vector<float>& weights, double bias,
+double log_loss(const SparseExamples& examples, const std::vector<float>& weights, double bias,
                 double noise) {
   double sum = 0;
-  for (size_t r = 0; r < on.rows(); ++r) {
+  for (size_t r = 0; r < examples.rows(); ++r) {
     double logit = bias;
-    for (uint64_t i = on.offset[r]; i < on.offset[r + 1]; ++i) logit += weights[on.index[i]];
+    for (uint64_t i = examples.offset[r]; i < examples.offset[r + 1]; ++i)
+      logit += weights[examples.index[i]];
     const double p = noise + (1 - 2 * noise) / (1 + std::exp(-logit));
-    sum -= std::log(on.label[r] > 0 ? p : 1 - p);
+    sum -= std::log(examples.label[r] > 0 ? p : 1 - p);
   }
-  return sum / static_cast<double>(on.rows());
+  return sum / static_cast<double>(examples.rows());
 }
 
 void expect_ascending_rows(const SparseExamples& examples, uint32_t length) {
@@ -39,7 +40,7 @@ void expect_ascending_rows(const SparseExamples& examples, uint32_t length) {
   }
 }
 
-TEST(SyntheticTest, One_seed_gives_one_set_on_any_number_of_threads_and_another_seed_another) {
+TEST(SyntheticTest, The_data_depend_on_the_seed_but_not_on_the_number_of_threads) {
   const SyntheticLogistic logistic{.rows = 30'000, .features = 1'000};
   SyntheticLogistic other = logistic;
   other.seed = 2;
@@ -54,7 +55,7 @@ TEST(SyntheticTest, One_seed_gives_one_set_on_any_number_of_threads_and_another_
   EXPECT_FALSE(rated.split.train == make_ratings({.ratings = 30'000, .seed = 2}).split.train);
 }
 
-TEST(SyntheticTest, Ratings_have_the_stated_spread_and_floor) {
+TEST(SyntheticTest, Ratings_have_the_expected_mean_deviation_and_floor) {
   const GeneratedRatings made = make_ratings({.users = 3000, .items = 2000, .ratings = 400'000});
   const Ratings& train = made.split.train;
   EXPECT_EQ(train.size(), 360'000u);
@@ -64,13 +65,13 @@ TEST(SyntheticTest, Ratings_have_the_stated_spread_and_floor) {
   for (const float v : train.value) mean += v / 360'000.0;
   for (const float v : train.value) square += (v - mean) * (v - mean) / 360'000.0;
   EXPECT_NEAR(mean, 3.5, 0.1);
-  // 0.75^2 + 0.7^2 + 2 x 0.3^2
+  // The expected variance is 0.75^2 + 0.7^2 + 2 x 0.3^2.
   EXPECT_NEAR(std::sqrt(square), 1.11, 0.08);
   EXPECT_LT(*std::max_element(train.user.begin(), train.user.end()), train.users);
   EXPECT_LT(*std::max_element(train.item.begin(), train.item.end()), train.items);
 }
 
-TEST(SyntheticTest, Popular_items_take_their_share_and_are_not_neighbours) {
+TEST(SyntheticTest, Item_popularity_follows_zipf_and_the_top_two_ids_are_far_apart) {
   const GeneratedRatings made =
       make_ratings({.users = 1000, .items = 1000, .ratings = 200'000, .item_skew = 1.0});
   std::vector<int> count(1000);
@@ -82,7 +83,7 @@ TEST(SyntheticTest, Popular_items_take_their_share_and_are_not_neighbours) {
   EXPECT_GT(std::abs(static_cast<int>(order[0]) - static_cast<int>(order[1])), 100);
 }
 
-TEST(SyntheticTest, Logistic_rows_are_in_order_and_the_floor_is_the_planted_models) {
+TEST(SyntheticTest, Logistic_rows_are_sorted_and_the_floor_is_the_planted_model_loss) {
   for (const double noise : {0.0, 0.1}) {
     const SyntheticLogistic s{
         .rows = 50'000, .features = 2'000, .nonzeros = 12, .noise = noise, .test_share = 0.2};
@@ -97,7 +98,7 @@ TEST(SyntheticTest, Logistic_rows_are_in_order_and_the_floor_is_the_planted_mode
   }
 }
 
-TEST(SyntheticTest, A_law_too_steep_for_different_features_still_fills_the_rows) {
+TEST(SyntheticTest, Rows_get_enough_distinct_features_even_under_extreme_skew) {
   const GeneratedExamples made =
       make_logistic({.rows = 1'000, .features = 40, .nonzeros = 30, .skew = 6});
   expect_ascending_rows(made.train, 30);
@@ -150,7 +151,7 @@ TEST(SyntheticTest, Regression_labels_follow_the_sparse_weights) {
   EXPECT_NEAR(made.floor, 0.01, 0.001);
 }
 
-TEST(SyntheticTest, Settings_that_cannot_be_are_named) {
+TEST(SyntheticTest, An_invalid_setting_is_named_in_the_error) {
   EXPECT_EQ(error_of([] { make_logistic({.features = 10, .nonzeros = 11}); }),
             "nonzeros must lie between 1 and features (10)");
   EXPECT_EQ(error_of([] { make_logistic({.noise = 0.6}); }), "noise must lie between 0 and 0.5");
@@ -164,7 +165,7 @@ TEST(SyntheticTest, Settings_that_cannot_be_are_named) {
   EXPECT_EQ(error_of([] { make_ratings({.users = 0}); }), "users and items must be at least 1");
 }
 
-TEST(SyntheticTest, Rows_are_the_same_in_whichever_part_they_are_made) {
+TEST(SyntheticTest, A_row_is_the_same_whichever_range_it_is_generated_in) {
   const auto clicks = [](uint64_t first) {
     return make_clicks({.rows = 20, .features = 500, .test_share = 0.5, .first = first});
   };

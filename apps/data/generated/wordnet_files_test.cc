@@ -10,7 +10,7 @@ namespace {
 using test::error_of;
 using test::SmallWordnet;
 
-TEST(WordnetFiles, A_synset_has_words_a_gloss_and_the_number_of_its_first_word) {
+TEST(WordnetFiles, A_synset_has_words_a_gloss_and_the_sense_number_of_its_first_word) {
   const SmallWordnet small;
   const WordnetFiles files = read_wordnet_files(small.folder());
   ASSERT_EQ(files.synsets.size(), 7u);
@@ -24,7 +24,7 @@ TEST(WordnetFiles, A_synset_has_words_a_gloss_and_the_number_of_its_first_word) 
   EXPECT_EQ(files.synsets[0].meaning, 1u);
 }
 
-TEST(WordnetFiles, The_note_behind_an_adjective_is_no_part_of_it) {
+TEST(WordnetFiles, The_marker_after_an_adjective_is_not_part_of_the_word) {
   const SmallWordnet small;
   const WordnetFiles files = read_wordnet_files(small.folder());
   EXPECT_EQ(files.synsets[5].word, "doggy");
@@ -33,18 +33,18 @@ TEST(WordnetFiles, The_note_behind_an_adjective_is_no_part_of_it) {
   EXPECT_EQ(files.synsets[6].file(), 'a');
 }
 
-TEST(WordnetFiles, A_pointer_leads_into_the_file_that_it_names) {
+TEST(WordnetFiles, A_pointer_is_resolved_in_the_file_of_its_part_of_speech) {
   const SmallWordnet small;
   const WordnetFiles files = read_wordnet_files(small.folder());
   ASSERT_EQ(files.pointers.size(), 10u);
   EXPECT_EQ(files.pointers[0], (WordnetPointer{0, 1, {'~'}}));
   EXPECT_EQ(files.pointers[2], (WordnetPointer{1, 0, {'@'}}));
-  // Offset 200 is a noun too.
+  // This pointer leads to the verb at offset 200, although a noun has the same offset.
   EXPECT_EQ(files.pointers[3], (WordnetPointer{1, 3, {'+'}}));
   EXPECT_EQ(files.pointers[5], (WordnetPointer{2, 1, {'@', 'i'}}));
 }
 
-TEST(WordnetFiles, What_is_missing_is_reported_with_the_package_that_brings_it) {
+TEST(WordnetFiles, A_missing_file_is_reported_with_the_package_to_install) {
   const SmallWordnet small;
   std::filesystem::remove(small.folder() + "/index.verb");
   EXPECT_EQ(error_of([&] { read_wordnet_files(small.folder()); }),
@@ -52,7 +52,7 @@ TEST(WordnetFiles, What_is_missing_is_reported_with_the_package_that_brings_it) 
                 "/index.verb is missing); `apt-get install wordnet-base` brings it");
 }
 
-TEST(WordnetFiles, A_broken_line_is_reported_with_file_and_number) {
+TEST(WordnetFiles, A_malformed_line_is_reported_with_its_file_and_line_number) {
   const SmallWordnet small;
   for (const char* line :
        {"00000900 03 n 01 cow", "x 03 n 01 cow 0 000 | gives milk", "00000900", "00000900 03",
@@ -73,7 +73,7 @@ TEST(WordnetFiles, A_broken_line_is_reported_with_file_and_number) {
   }
 }
 
-TEST(WordnetFiles, A_pointer_into_nothing_is_reported) {
+TEST(WordnetFiles, A_pointer_to_a_missing_synset_is_reported) {
   const SmallWordnet small;
   small.write("data.adv", "00000100 02 r 01 well 0 001 ! 00000999 r 0000 | so\n");
   small.write("index.adv", "well r 1 0 1 0 00000100\n");

@@ -23,7 +23,7 @@ std::set<std::string> facts(const TripleData& data, const Triples& triples) {
   return all;
 }
 
-TEST(Wordnet, One_of_each_pair_of_relations_is_kept_and_symmetric_ones_both_ways) {
+TEST(Wordnet, Inverse_relations_are_dropped_and_symmetric_ones_keep_both_directions) {
   const SmallWordnet small;
   const Wordnet wordnet = read_wordnet({.folder = small.folder()});
   EXPECT_EQ(
@@ -58,7 +58,7 @@ TEST(Wordnet, Files_that_were_written_are_read_back_the_same) {
 
 bool has_wordnet() { return std::filesystem::exists("/usr/share/wordnet/data.noun"); }
 
-TEST(WordnetOfDebian, All_of_valid_and_test_occurs_in_train) {
+TEST(WordnetOfDebian, Held_out_facts_are_new_but_their_entities_occur_in_training) {
   if (!has_wordnet()) GTEST_SKIP() << "wordnet-base is not installed";
   const Wordnet wordnet = read_wordnet();
   const TripleData& data = wordnet.data;
@@ -76,7 +76,7 @@ TEST(WordnetOfDebian, All_of_valid_and_test_occurs_in_train) {
               facts(data, data.test).contains("dog.n.01 hypernym canine.n.02"));
 }
 
-TEST(WordnetOfDebian, A_seed_makes_the_same_split_again_and_another_one_another) {
+TEST(WordnetOfDebian, The_seed_determines_the_split) {
   if (!has_wordnet()) GTEST_SKIP() << "wordnet-base is not installed";
   const Wordnet a = read_wordnet({.seed = 7}), b = read_wordnet({.seed = 7});
   EXPECT_EQ(a.data.test, b.data.test);
@@ -95,8 +95,8 @@ std::map<std::string, size_t> counts(const TripleData& data) {
   return count;
 }
 
-// WN18RR chose its synsets by texts that are not available, so the graphs are only similar.
-TEST(SlowWordnetOfDebian, It_has_the_shape_of_wn18rr) {
+// WN18RR's selection of synsets cannot be repeated from WordNet, so the graphs are only similar.
+TEST(SlowWordnetOfDebian, The_graph_has_about_the_entity_and_relation_counts_of_wn18rr) {
   const std::string folder = test::shared_data("wn18rr");
   if (!has_wordnet() || folder.empty()) GTEST_SKIP() << "wordnet-base or WN18RR is not here";
   const TripleData published =
@@ -110,8 +110,8 @@ TEST(SlowWordnetOfDebian, It_has_the_shape_of_wn18rr) {
   for (const auto& [name, count] : theirs) {
     std::printf("%-30s %6zu here, %6zu in WN18RR\n", name.c_str(), ours[name], count);
     if (name == "similar_to") continue;  // leads to satellites, which are left out
-    const double near = name == "also_see" ? 0.6 : 0.3;
-    EXPECT_NEAR(static_cast<double>(ours[name]) / static_cast<double>(count), 1, near) << name;
+    const double tolerance = name == "also_see" ? 0.6 : 0.3;
+    EXPECT_NEAR(static_cast<double>(ours[name]) / static_cast<double>(count), 1, tolerance) << name;
   }
 }
 

@@ -9,9 +9,9 @@
 namespace hemiola {
 namespace {
 
-// Chi-square of the draws against the exact probabilities, with unlikely ranks combined. Returned
-// in standard deviations from its mean.
-double surprise(uint64_t n, double skew, uint64_t seed) {
+// Computes the chi-square statistic of random draws against the exact probabilities, with unlikely
+// ranks combined. Returns by how many standard deviations it exceeds its expected value.
+double chi_square_z_score(uint64_t n, double skew, uint64_t seed) {
   constexpr int kDraws = 200'000;
   std::vector<double> expected(n);
   double sum = 0;
@@ -42,12 +42,12 @@ TEST(ZipfTest, Draws_have_the_exact_probabilities) {
   uint64_t seed = 1;
   for (const uint64_t n : {1, 2, 3, 10, 1000, 50'000}) {
     for (const double skew : {0.0, 0.5, 0.99, 1.0, 1.01, 1.1, 2.0, 4.0}) {
-      EXPECT_LT(surprise(n, skew, seed++), 5) << n << " " << skew;
+      EXPECT_LT(chi_square_z_score(n, skew, seed++), 5) << n << " " << skew;
     }
   }
 }
 
-TEST(ZipfTest, The_wrong_skew_would_be_noticed) {
+TEST(ZipfTest, The_frequency_of_the_first_rank_matches_the_skew) {
   const Zipf zipf(100, 1.1);
   Random random(1);
   int ones = 0;

@@ -20,7 +20,7 @@ std::string fact(const TripleData& data, const Triples& set, size_t i) {
   return text.append(" ").append(data.entities.name(set.tail[i]));
 }
 
-TEST(Triples, Numbers_follow_first_appearance_over_train_valid_test) {
+TEST(Triples, Ids_are_assigned_in_order_of_first_appearance_in_train_valid_and_test) {
   TempFolder folder;
   const TripleData data =
       read_triples(folder.write("train", "b\tlikes\ta\na\tlikes\tb\n"),
@@ -42,7 +42,7 @@ TEST(Triples, Valid_and_test_may_be_absent) {
   EXPECT_EQ(data.valid.size() + data.test.size(), 0u);
 }
 
-TEST(Triples, Between_tabs_a_name_may_hold_blanks) {
+TEST(Triples, A_name_may_contain_spaces_if_the_separator_is_a_tab) {
   TempFolder folder;
   const TripleData data =
       read_triples(folder.write("train", "New York\tlies in\tthe US\r\n\r\n\nx  y   z \n"), "", "");
@@ -53,7 +53,7 @@ TEST(Triples, Between_tabs_a_name_may_hold_blanks) {
   EXPECT_EQ(fact(data, data.train, 1), "x y z");
 }
 
-TEST(Triples, Other_forms_and_orders_of_columns_are_the_same_facts) {
+TEST(Triples, Other_separators_and_column_orders_give_the_same_facts) {
   TempFolder folder;
   const auto facts = [&](const std::string& text, const TripleOptions& options = {}) {
     const TripleData data = read_triples(folder.write("t", text), "", "", in_order, options);
@@ -70,7 +70,7 @@ TEST(Triples, Other_forms_and_orders_of_columns_are_the_same_facts) {
   EXPECT_EQ(facts("New York,the US,in\na,b,r\n", {.columns = {{"relation", {"3"}}}}), two);
 }
 
-TEST(Triples, Broken_lines_can_be_skipped_and_are_counted) {
+TEST(Triples, Malformed_lines_can_be_skipped_and_are_counted) {
   TempFolder folder;
   const std::string path = folder.write("t", "a\tr\tb\na\tr\t\nc\n");
   const TripleData data = read_triples(path, "", "", in_order, {.skip_bad = true});
@@ -79,7 +79,7 @@ TEST(Triples, Broken_lines_can_be_skipped_and_are_counted) {
   EXPECT_EQ(data.skipped.first, path + ":2: expected `head TAB relation TAB tail`, found `a r `");
 }
 
-TEST(Triples, Held_out_facts_leave_nothing_unknown) {
+TEST(Triples, Every_entity_stays_in_the_training_set_when_facts_are_held_out) {
   TempFolder folder;
   std::string text = "only\tonce\there\nx\tr\tx\n";
   for (int i = 0; i < 5000; ++i) {
@@ -97,7 +97,7 @@ TEST(Triples, Held_out_facts_leave_nothing_unknown) {
   EXPECT_EQ(std::count(trained.begin(), trained.end(), true), data.entities.size());
 }
 
-TEST(Triples, A_byte_order_mark_is_no_part_of_a_name) {
+TEST(Triples, A_byte_order_mark_is_not_part_of_the_first_name) {
   TempFolder folder;
   const TripleData data = read_triples(folder.write("train",
                                                     "\xEF\xBB\xBF"
@@ -106,16 +106,16 @@ TEST(Triples, A_byte_order_mark_is_no_part_of_a_name) {
   EXPECT_EQ(data.entities.name(0), "a");
 }
 
-TEST(Triples, A_broken_line_is_reported_with_file_and_number) {
+TEST(Triples, A_malformed_line_is_reported_with_its_file_and_line_number) {
   TempFolder folder;
   const std::string good = folder.write("good", "a\tr\tb\n");
   for (const char* line :
        {"a\tr", "a", "a b", "a\tr\tb\tc", "a b c d", "\tr\tb", "a\t\tb", "a\tr\t", "a\tr\tb\t"}) {
     const std::string path = folder.write("bad", std::string("a\tr\tb\n\n") + line + "\n");
-    const std::string begin = path + ":3: expected `head TAB relation TAB tail`, found `";
-    EXPECT_TRUE(error_of([&] { read_triples(path, "", ""); }).starts_with(begin)) << line;
-    EXPECT_TRUE(error_of([&] { read_triples(good, path, ""); }).starts_with(begin)) << line;
-    EXPECT_TRUE(error_of([&] { read_triples(good, "", path); }).starts_with(begin)) << line;
+    const std::string prefix = path + ":3: expected `head TAB relation TAB tail`, found `";
+    EXPECT_TRUE(error_of([&] { read_triples(path, "", ""); }).starts_with(prefix)) << line;
+    EXPECT_TRUE(error_of([&] { read_triples(good, path, ""); }).starts_with(prefix)) << line;
+    EXPECT_TRUE(error_of([&] { read_triples(good, "", path); }).starts_with(prefix)) << line;
   }
 }
 
@@ -129,7 +129,8 @@ TEST(Triples, A_file_without_triples_is_reported) {
             std::string::npos);
 }
 
-// Longer than one wave of chunks, so that the numbers of parts must be translated.
+// Returns a text of many chunks, so that the ids that each chunk assigns must be mapped to those of
+// the whole file.
 std::string many_lines(std::vector<std::tuple<uint32_t, uint32_t, uint32_t>>& facts) {
   Random random(3);
   std::string text;
@@ -144,7 +145,7 @@ std::string many_lines(std::vector<std::tuple<uint32_t, uint32_t, uint32_t>>& fa
   return text;
 }
 
-TEST(Triples, Threads_and_packing_change_nothing) {
+TEST(Triples, Threads_and_compression_do_not_change_the_result) {
   TempFolder folder;
   std::vector<std::tuple<uint32_t, uint32_t, uint32_t>> facts;
   const std::string text = many_lines(facts);
@@ -165,7 +166,7 @@ TEST(Triples, Threads_and_packing_change_nothing) {
   }
 }
 
-TEST(Triples, A_broken_line_in_a_late_chunk_is_counted_from_the_first) {
+TEST(Triples, An_error_in_a_late_chunk_has_its_line_number_in_the_whole_file) {
   TempFolder folder;
   std::vector<std::tuple<uint32_t, uint32_t, uint32_t>> facts;
   const std::string path = folder.write("a", many_lines(facts) + "only two\n");
@@ -174,7 +175,7 @@ TEST(Triples, A_broken_line_in_a_late_chunk_is_counted_from_the_first) {
                 std::string(kSkipBad));
 }
 
-TEST(SlowTriples, The_public_sets_are_read_whole) {
+TEST(SlowTriples, The_public_data_sets_have_their_published_counts) {
   struct Known {
     const char* folder;
     uint32_t entities, trained, relations;
@@ -187,8 +188,8 @@ TEST(SlowTriples, The_public_sets_are_read_whole) {
     const std::string folder = test::shared_data(k.folder);
     if (folder.empty()) GTEST_SKIP() << "no shared data";
     const auto file = [&](const char* name) {
-      for (const char* packing : {".txt", ".txt.zst", ".txt.gz", ".txt.bz2"}) {
-        const std::string path = folder + "/" + name + packing;
+      for (const char* extension : {".txt", ".txt.zst", ".txt.gz", ".txt.bz2"}) {
+        const std::string path = folder + "/" + name + extension;
         if (std::filesystem::exists(path)) return path;
       }
       return folder + "/" + name;

@@ -7,7 +7,7 @@
 namespace hemiola {
 namespace {
 
-// An image in which each pixel tells its place.
+// Returns an image whose bytes are a function of their colour plane, their position and the label.
 std::string image(uint8_t label) {
   std::string bytes(1, static_cast<char>(label));
   for (int plane = 0; plane < 3; ++plane) {
@@ -18,7 +18,7 @@ std::string image(uint8_t label) {
   return bytes;
 }
 
-TEST(Cifar, Planes_become_pixels_and_batches_come_in_order) {
+TEST(Cifar, Colour_planes_are_interleaved_and_batches_are_read_in_order) {
   const test::TempFolder folder;
   const Images set = read_cifar10(
       {folder.write("1.bin", image(3) + image(9)), folder.write("2.bin.gz", test::gzip(image(0)))});
@@ -35,7 +35,7 @@ TEST(Cifar, Planes_become_pixels_and_batches_come_in_order) {
   }
 }
 
-TEST(Cifar, A_batch_that_is_cut_off_or_damaged_is_named_with_the_image) {
+TEST(Cifar, A_truncated_or_damaged_batch_is_reported_with_the_index_of_the_image) {
   const test::TempFolder folder;
   const auto error = [&](const std::string& bytes) {
     const std::string path = folder.write("b.bin", bytes);

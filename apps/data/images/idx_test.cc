@@ -7,17 +7,17 @@
 namespace hemiola {
 namespace {
 
-std::string number(uint32_t n) {
+std::string big_endian(uint32_t n) {
   return {static_cast<char>(n >> 24), static_cast<char>(n >> 16), static_cast<char>(n >> 8),
           static_cast<char>(n)};
 }
 
 // Two images of 2 x 3 pixels, and their labels.
 std::string images_file() {
-  return number(0x803) + number(2) + number(2) + number(3) + "abcdefghijkl";
+  return big_endian(0x803) + big_endian(2) + big_endian(2) + big_endian(3) + "abcdefghijkl";
 }
 std::string labels_file(std::string labels = "\x04\x01") {
-  return number(0x801) + number(static_cast<uint32_t>(labels.size())) + labels;
+  return big_endian(0x801) + big_endian(static_cast<uint32_t>(labels.size())) + labels;
 }
 
 class IdxTest : public testing::Test {
@@ -36,11 +36,11 @@ class IdxTest : public testing::Test {
 
 TEST_F(IdxTest, Images_are_read_with_their_labels_plain_and_compressed) {
   for (const bool compressed : {false, true}) {
-    const auto kept = [&](const std::string& bytes) {
+    const auto stored = [&](const std::string& bytes) {
       return compressed ? test::gzip(bytes) : bytes;
     };
-    const Images set =
-        read_idx(folder_.write("i", kept(images_file())), folder_.write("l", kept(labels_file())));
+    const Images set = read_idx(folder_.write("i", stored(images_file())),
+                                folder_.write("l", stored(labels_file())));
     EXPECT_EQ(set.height, 2u);
     EXPECT_EQ(set.width, 3u);
     EXPECT_EQ(set.channels, 1u);
@@ -50,7 +50,7 @@ TEST_F(IdxTest, Images_are_read_with_their_labels_plain_and_compressed) {
   }
 }
 
-TEST_F(IdxTest, What_was_written_is_read_again) {
+TEST_F(IdxTest, Written_images_are_read_back_unchanged) {
   Images set;
   set.height = 2, set.width = 2, set.channels = 1, set.classes = 3;
   set.pixels = {0, 255, 3, 4, 5, 6, 7, 8};
@@ -62,7 +62,7 @@ TEST_F(IdxTest, What_was_written_is_read_again) {
   EXPECT_EQ(again.classes, 3u);
 }
 
-TEST_F(IdxTest, A_file_of_another_kind_is_told_apart) {
+TEST_F(IdxTest, A_file_with_the_wrong_magic_number_is_rejected) {
   EXPECT_EQ(error(labels_file(), labels_file()),
             "images is no IDX file of images: it begins with 00000801, where 00000803 is wanted, "
             "so it is one of labels");
@@ -73,7 +73,7 @@ TEST_F(IdxTest, A_file_of_another_kind_is_told_apart) {
             "images is no IDX file of images: it begins with 68656c6c, where 00000803 is wanted");
 }
 
-TEST_F(IdxTest, A_file_that_is_cut_off_says_after_how_many) {
+TEST_F(IdxTest, A_truncated_file_is_reported_with_where_it_ends) {
   const std::string images = images_file();
   EXPECT_EQ(error(images.substr(0, images.size() - 1), labels_file()),
             "images ends after 1 of 2 images");
@@ -86,19 +86,22 @@ TEST_F(IdxTest, A_file_that_is_cut_off_says_after_how_many) {
             "images ends in the middle of the compressed data");
 }
 
-TEST_F(IdxTest, A_header_that_the_file_does_not_fit_is_refused_without_its_memory) {
+TEST_F(IdxTest, A_header_with_wrong_sizes_is_rejected_without_allocating_that_much) {
   EXPECT_EQ(error(images_file() + "x", labels_file()),
             "images goes on after the 2 images that its header speaks of");
   EXPECT_EQ(error(images_file(), labels_file("\x01")),
             "labels has 1 labels, but images has 2 images");
-  const std::string huge = number(0x803) + number(2) + number(0xFFFFFFFF) + number(0xFFFFFFFF);
+  const std::string huge =
+      big_endian(0x803) + big_endian(2) + big_endian(0xFFFFFFFF) + big_endian(0xFFFFFFFF);
   EXPECT_EQ(error(huge, labels_file()),
             "images says that it has 2 images of 4294967295 x 4294967295 pixels, which cannot be");
-  const std::string many = number(0x803) + number(0xFFFFFFFF) + number(28) + number(28);
-  const std::string all = number(0x801) + number(0xFFFFFFFF) + "\x01";
+  const std::string many =
+      big_endian(0x803) + big_endian(0xFFFFFFFF) + big_endian(28) + big_endian(28);
+  const std::string all = big_endian(0x801) + big_endian(0xFFFFFFFF) + "\x01";
   EXPECT_EQ(error(many, all), "labels ends after 1 of 4294967295 labels");
-  EXPECT_EQ(error(number(0x803) + number(0) + number(28) + number(28), labels_file("")),
-            "images says that it has 0 images of 28 x 28 pixels, which cannot be");
+  EXPECT_EQ(
+      error(big_endian(0x803) + big_endian(0) + big_endian(28) + big_endian(28), labels_file("")),
+      "images says that it has 0 images of 28 x 28 pixels, which cannot be");
 }
 
 }  // namespace

@@ -36,7 +36,7 @@ TEST_F(ImagesTest, Labels_are_found_beside_their_images) {
                 "be given");
 }
 
-TEST_F(ImagesTest, Cifar_batches_are_known_by_their_first_bytes_and_listed_by_commas) {
+TEST_F(ImagesTest, Cifar_batches_are_detected_by_content_and_may_be_a_list_of_files) {
   const std::string one = folder_.write("1.bin", std::string(3073, '\x05'));
   const std::string two = folder_.write("2.bin", std::string(2 * 3073, '\x00'));
   const Images set = read_images(one + ", " + two, "");

@@ -7,7 +7,7 @@
 namespace hemiola {
 namespace {
 
-TEST(KeepNames, Names_that_are_missing_get_the_last_numbers) {
+TEST(KeepNames, Missing_names_of_the_earlier_model_are_appended) {
   Dictionary before, names;
   for (const char* name : {"user ann", "user bob", "item ann", "user eve"}) before.add(name);
   for (const char* name : {"zoe", "bob"}) names.add(name);
@@ -17,9 +17,9 @@ TEST(KeepNames, Names_that_are_missing_get_the_last_numbers) {
   EXPECT_EQ(names.size(), 4u);
   EXPECT_EQ(names.find("ann"), 2u);
   EXPECT_EQ(names.find("eve"), 3u);
-  const uint64_t then = digest;
+  const uint64_t previous_digest = digest;
   EXPECT_EQ(keep_names(before, "user ", names, digest), 0u);
-  EXPECT_EQ(digest, then);
+  EXPECT_EQ(digest, previous_digest);
   EXPECT_EQ(kept_text(0, "users", "rating"), "");
   EXPECT_EQ(kept_text(2, "users", "rating"), "; 2 users of the earlier model occur in no rating");
 }

@@ -27,7 +27,8 @@ class RatingsTest : public testing::Test {
   Ratings read(const std::string& text) {
     return read_ratings(folder_.write("ratings.txt", text)).train;
   }
-  // The error for the text, without the file's name.
+  // Returns the error for a file with this text, with "FILE" in place of the path and without the
+  // hint kSkipBad.
   std::string error(const std::string& text, const RatingsOptions& options = {}) {
     const std::string path = folder_.write("ratings.txt", text);
     std::string all = error_of([&] { read_ratings(path, options); });
@@ -57,12 +58,12 @@ TEST_F(RatingsTest, All_separators_are_read) {
   EXPECT_EQ(read("0::7::5\n1::0::3.5\n4::2::-1\n"), three_);
 }
 
-TEST_F(RatingsTest, More_columns_are_ignored) {
+TEST_F(RatingsTest, Extra_columns_are_ignored) {
   EXPECT_EQ(read("0::7::5::978300760\n1::0::3.5::x\n4::2::-1::\n"), three_);
   EXPECT_EQ(read("0\t7\t5\t\t\n1\t0\t3.5\tgood film\n4\t2\t-1\n"), three_);
 }
 
-TEST_F(RatingsTest, Line_ends_comments_and_headings_are_accepted) {
+TEST_F(RatingsTest, Line_ends_comments_and_headers_are_accepted) {
   EXPECT_EQ(read("0 7 5\r\n1 0 3.5\r\n4 2 -1\r\n"), three_);
   EXPECT_EQ(read("0 7 5\n1 0 3.5\n4 2 -1"), three_);
   EXPECT_EQ(read("0 7 5\r\n1 0 3.5\r\n4 2 -1\r"), three_);
@@ -82,7 +83,7 @@ TEST_F(RatingsTest, Clicks_need_no_third_column) {
             "FILE:1: expected a fold in column 4, found `1 2`");
 }
 
-TEST_F(RatingsTest, Folds_part_train_from_test) {
+TEST_F(RatingsTest, A_fold_column_splits_the_training_set_from_the_test_set) {
   RatingsOptions options{.fold_column = 4, .test_fold = 2};
   const std::string path = folder_.write("folds", "0 7 5 1\n1 0 3.5 2\n4 2 -1 3\n");
   const RatingsSplit split = read_ratings(path, options);
@@ -100,7 +101,7 @@ TEST_F(RatingsTest, Train_and_test_files_share_their_sizes) {
   EXPECT_EQ(split.test, (Ratings{{3}, {4}, {2}, 4, 10}));
 }
 
-TEST_F(RatingsTest, A_broken_line_is_shown_with_its_place) {
+TEST_F(RatingsTest, A_malformed_line_is_shown_with_its_file_and_line_number) {
   const std::string want = "expected `user item rating`, found ";
   EXPECT_EQ(error("abc\n1 2 3\n"), "FILE:1: " + want + "`abc`");
   EXPECT_EQ(error("1 2 3\nabc\n"), "FILE:2: " + want + "`abc`");
@@ -113,7 +114,7 @@ TEST_F(RatingsTest, A_broken_line_is_shown_with_its_place) {
   EXPECT_EQ(error("1 2 3\nuser item rating\n"), "FILE:2: " + want + "`user item rating`");
 }
 
-TEST_F(RatingsTest, Ids_of_any_kind_get_rows_by_how_often_they_come) {
+TEST_F(RatingsTest, Ids_of_any_kind_get_rows_in_order_of_frequency) {
   const RatingsSplit split = read_ratings(
       folder_.write("r", "ann,B00X4WHP5E,5\nbob,0195153448,3\nann,0195153448,4.5\n17,a b,1\n"));
   EXPECT_EQ(split.train, (Ratings{{0, 1, 0, 2}, {1, 0, 0, 2}, {5, 3, 4.5F, 1}, 3, 3}));
@@ -128,7 +129,7 @@ TEST_F(RatingsTest, Users_may_be_numbers_where_items_have_names) {
   EXPECT_EQ(names(split.item_names), (Names{"1", "2", "x"}));
 }
 
-TEST_F(RatingsTest, A_name_late_in_a_large_file_makes_names_of_the_numbers_before) {
+TEST_F(RatingsTest, A_name_late_in_a_large_file_turns_the_earlier_numeric_ids_into_names) {
   std::string text;
   for (int i = 0; i < 300'000; ++i) {
     text += std::to_string(i % 5000) + "\t" + std::to_string(i % 977) + "\t1\n";
@@ -144,14 +145,14 @@ TEST_F(RatingsTest, A_name_late_in_a_large_file_makes_names_of_the_numbers_befor
   }
 }
 
-TEST_F(RatingsTest, Numbers_with_large_gaps_do_not_ask_for_a_row_each) {
+TEST_F(RatingsTest, Only_numeric_ids_that_occur_get_a_row) {
   const RatingsSplit split =
       hemiola::read_ratings(folder_.write("r", "200000000 7 5\n99999999999 3 4\n200000000 3 1\n"));
   EXPECT_EQ(split.train, (Ratings{{0, 1, 0}, {1, 0, 0}, {5, 4, 1}, 2, 2}));
   EXPECT_EQ(names(split.user_names), (Names{"200000000", "99999999999"}));
 }
 
-TEST_F(RatingsTest, A_heading_names_the_columns_whatever_their_order) {
+TEST_F(RatingsTest, A_header_identifies_the_columns_in_any_order) {
   const char* const texts[] = {
       "timestamp,rating,movieId,userId\n9,5,7,0\n9,3.5,0,1\n9,-1,2,4\n",
       "\"Book-Rating\";\"User-ID\";\"ISBN\"\r\n\"5\";\"0\";\"7\"\r\n\"3.5\";\"1\";\"0\"\r\n-1;4;"
@@ -162,7 +163,7 @@ TEST_F(RatingsTest, A_heading_names_the_columns_whatever_their_order) {
   for (const char* text : texts) EXPECT_EQ(read(text), three_) << text;
 }
 
-TEST_F(RatingsTest, Columns_can_be_named_and_counted) {
+TEST_F(RatingsTest, Columns_can_be_selected_by_name_or_by_number) {
   RatingsOptions options{.columns = {{"user", {"who"}}, {"item", {"what"}}, {"rating", {"4"}}}};
   EXPECT_EQ(
       read_ratings(folder_.write("r", "what|who|when|how\n7|0|3|5\n0|1|3|3.5\n2|4|3|-1\n"), options)
@@ -196,13 +197,13 @@ TEST_F(RatingsTest, Clicks_need_no_rating) {
             "FILE:1: expected a fold in column 4, found `1 2`");
 }
 
-TEST_F(RatingsTest, Clicks_are_no_ratings) {
+TEST_F(RatingsTest, A_file_of_clicks_is_rejected_when_ratings_are_expected) {
   EXPECT_EQ(error("1 2\n3 4\n"), "FILE:1: expected `user item rating`, found `1 2`");
   EXPECT_EQ(error("user_id,item_id,timestamp\n0,7,99\n"),
             "no column of FILE looks like ratings; name it with data.columns.rating");
 }
 
-TEST_F(RatingsTest, A_missing_value_is_an_error_or_counted) {
+TEST_F(RatingsTest, A_missing_value_is_an_error_or_is_skipped_and_counted) {
   const std::string text =
       "user,isbn,stars\nann,\"x\ny\",1\nann,a,5\nann,b,\n,a,3\nbob,a,NA\nbob,b,4\n";
   const std::string path = folder_.write("r", text);
@@ -216,7 +217,7 @@ TEST_F(RatingsTest, A_missing_value_is_an_error_or_counted) {
             "FILE holds no ratings: FILE:2: expected `user,isbn,stars`, found `ann,b,`");
 }
 
-TEST_F(RatingsTest, A_test_file_without_a_heading_has_the_columns_of_the_other) {
+TEST_F(RatingsTest, A_test_file_without_a_header_uses_the_columns_of_the_training_file) {
   const RatingsSplit split = read_both(folder_.write("train", "item,user,stars\na,ann,5\n"),
                                        folder_.write("test", "b,ann,1\na,7,2\n"));
   EXPECT_EQ(split.train, (Ratings{{0}, {0}, {5}, 2, 2}));
@@ -224,7 +225,7 @@ TEST_F(RatingsTest, A_test_file_without_a_heading_has_the_columns_of_the_other) 
   EXPECT_EQ(names(split.user_names), (Names{"ann", "7"}));
 }
 
-TEST_F(RatingsTest, Parts_are_read_as_one_file) {
+TEST_F(RatingsTest, The_files_of_a_folder_or_pattern_are_read_as_one_file) {
   std::filesystem::create_directory(folder_.path("parts"));
   folder_.write("parts/1.csv", "user,item,rating\nann,x,5\n");
   folder_.write("parts/2.csv", "item,user,rating\ny,bob,4\n");
@@ -236,7 +237,7 @@ TEST_F(RatingsTest, Parts_are_read_as_one_file) {
   }
 }
 
-TEST_F(RatingsTest, A_share_is_held_out_the_same_each_time) {
+TEST_F(RatingsTest, The_same_fraction_of_ratings_is_held_out_each_time) {
   std::string text;
   for (int i = 0; i < 10'000; ++i) text += std::to_string(i) + " 1 " + std::to_string(i) + "\n";
   const std::string path = folder_.write("r", text);
@@ -268,7 +269,7 @@ TEST_F(RatingsTest, A_file_without_ratings_is_reported) {
   EXPECT_EQ(error("# nothing\n\n"), "FILE holds no ratings");
 }
 
-TEST_F(RatingsTest, Binary_rubbish_is_reported_in_printable_letters) {
+TEST_F(RatingsTest, Unprintable_bytes_are_escaped_in_the_error) {
   EXPECT_EQ(error(std::string("\x00\x01\xfe\n", 4)),
             "FILE:1: expected `user item rating`, found `\\x00\\x01\\xfe`");
 }
@@ -288,12 +289,12 @@ TEST_F(RatingsTest, Wrong_folds_are_reported) {
             "data.fold_column = 2 is the column of the items; folds need a column of their own");
 }
 
-TEST_F(RatingsTest, Options_that_cannot_be_are_reported) {
+TEST_F(RatingsTest, A_test_file_together_with_a_fold_column_is_rejected) {
   EXPECT_EQ(error_of([] { read_both("a", "b", {.fold_column = 4}); }),
             "a test file and fold_column = 4 exclude each other; leave one of them out");
 }
 
-TEST_F(RatingsTest, A_cut_off_gz_is_reported) {
+TEST_F(RatingsTest, A_truncated_gzip_file_is_reported) {
   const std::string compressed = test::gzip("1 2 3\n4 5 6\n");
   const std::string path = folder_.write("ratings.gz", compressed.substr(0, compressed.size() - 5));
   EXPECT_EQ(error_of([&] { read_ratings(path); }),

@@ -8,7 +8,8 @@
 namespace hemiola {
 namespace {
 
-WeightedExamples two_from_arrays(const std::vector<uint32_t>& index, float weight, double tested) {
+WeightedExamples two_from_arrays(const std::vector<uint32_t>& index, float weight,
+                                 double test_fraction) {
   const test::TempFolder folder;
   SafetensorsWriter file(folder.path("x"), {{"length", DType::u32, {2}},
                                             {"index", DType::u32, {index.size()}},
@@ -17,18 +18,18 @@ WeightedExamples two_from_arrays(const std::vector<uint32_t>& index, float weigh
   file.write(std::vector<uint32_t>{2, 1}), file.write(index);
   file.write(std::vector<float>{7, 8, 1, weight}), file.commit();
   WeightedExamples read;
-  read_example_arrays(folder.path("x"), tested, read);
+  read_example_arrays(folder.path("x"), test_fraction, read);
   return read;
 }
 
-TEST(ExampleArrays, They_become_examples_to_train_or_to_test_on) {
-  const SparseExamples wanted{{0, 2, 3}, {1, 4, 0}, {}, {7, 8}, 5};
-  EXPECT_TRUE(two_from_arrays({1, 4, 0}, 3, 0).train == wanted);
-  EXPECT_TRUE(two_from_arrays({1, 4, 0}, 3, 1).test == wanted);
+TEST(ExampleArrays, Arrays_become_training_or_test_examples) {
+  const SparseExamples expected{{0, 2, 3}, {1, 4, 0}, {}, {7, 8}, 5};
+  EXPECT_TRUE(two_from_arrays({1, 4, 0}, 3, 0).train == expected);
+  EXPECT_TRUE(two_from_arrays({1, 4, 0}, 3, 1).test == expected);
   EXPECT_EQ(two_from_arrays({1, 4, 0}, 3, 0).weight[1], 3);
 }
 
-TEST(ExampleArrays, A_dense_matrix_keeps_the_zeros_only_of_columns_that_have_few) {
+TEST(ExampleArrays, A_dense_matrix_keeps_zeros_only_in_columns_with_few_zeros) {
   const std::vector<float> label{7, 8, 9};
   const std::vector<double> matrix{1, 0, 2, 0, 0, 3};
   const ExampleRows rows({.label = label, .wide_value = matrix}, "X");

@@ -5,7 +5,7 @@
 namespace hemiola {
 namespace {
 
-TEST(ExamplesTest, Feature_numbers_with_large_gaps_do_not_ask_for_a_row_each) {
+TEST(ExamplesTest, Features_are_renumbered_only_if_their_indices_have_large_gaps) {
   constexpr uint32_t kLarge = 4'000'000'000;
   NamedExamples few, all;
   all.train = {{0, 2, 4}, {4, 199'999'999, 6, kLarge}, {2, 3, 1, 4}, {1, -1}, kLarge + 1};

@@ -30,14 +30,14 @@ class LibsvmTest : public testing::Test {
   const SparseExamples mixed_{{0, 2, 3}, {0, 3, 8}, {0.5F, 1, -2}, {1, -1}, 9};
 };
 
-TEST_F(LibsvmTest, Ones_need_no_values) {
+TEST_F(LibsvmTest, Values_are_not_stored_if_all_are_one) {
   EXPECT_EQ(read("+1 1:1 4:1\n-1\n+1 9:1\n"), ones_);
   EXPECT_EQ(read("1 1:1 4:1.0\n-1 \n1 9:1\n"), ones_);
 }
 
 TEST_F(LibsvmTest, Values_are_kept) { EXPECT_EQ(read("+1 1:.5 4:1\n-1 9:-2\n"), mixed_); }
 
-TEST_F(LibsvmTest, A_value_far_behind_ones_gives_values_to_all) {
+TEST_F(LibsvmTest, A_late_value_other_than_one_causes_all_values_to_be_stored) {
   std::string text;
   for (int i = 0; i < 200'000; ++i) text += "1 3:1 5:1\n";
   const SparseExamples examples = read(text + "-1 1:7\n");
@@ -63,7 +63,7 @@ TEST_F(LibsvmTest, An_index_that_occurs_twice_is_reported) {
   EXPECT_EQ(error("1 2:1\n1 5:1 4:1 5:1\n"), "FILE:2: index 5 occurs twice in one line");
 }
 
-TEST_F(LibsvmTest, Files_that_count_from_0_are_read_when_told_so) {
+TEST_F(LibsvmTest, Zero_based_indices_are_accepted_only_with_first_index_0) {
   EXPECT_EQ(read("+1 0:.5 3:1\n-1 8:-2\n", {.first_index = 0}), mixed_);
   EXPECT_EQ(error("1 0:1\n"),
             "FILE:1: index 0 is out of range: indices go from 1 to 4294967294 "
@@ -91,7 +91,7 @@ TEST_F(LibsvmTest, A_test_file_is_read_with_the_classes_of_its_training_file) {
             "line 1");
 }
 
-TEST_F(LibsvmTest, Labels_that_are_no_classes_are_reported) {
+TEST_F(LibsvmTest, Labels_that_do_not_form_two_classes_are_reported) {
   const std::string want =
       " is not a class: two classes are wanted, written -1 and 1, 0 and 1, "
       "or 1 and 2";
@@ -106,7 +106,7 @@ TEST_F(LibsvmTest, Labels_of_a_regression_are_kept) {
             (std::vector<float>{3.25F, -1000, 0}));
 }
 
-TEST_F(LibsvmTest, A_broken_line_is_shown_with_its_place) {
+TEST_F(LibsvmTest, A_malformed_line_is_shown_with_its_file_and_line_number) {
   const std::string want = "expected `label index:value ...`, found ";
   EXPECT_EQ(error("1 1:1\nabc 1:1\n"), "FILE:2: " + want + "`abc 1:1`");
   EXPECT_EQ(error("1:1 2:1\n"), "FILE:1: " + want + "`1:1 2:1`");
@@ -120,7 +120,7 @@ TEST_F(LibsvmTest, A_broken_line_is_shown_with_its_place) {
   }
 }
 
-TEST_F(LibsvmTest, Wrong_lines_are_skipped_and_counted_if_told_so) {
+TEST_F(LibsvmTest, Malformed_lines_can_be_skipped_and_are_counted) {
   const std::string path =
       folder_.write("bad", "+1 1:1 4:1\n+1 99:1 x\nabc 1:1\n-1\n1 5:2 5:3\n+1 9:1\n1 99:1 100:nan");
   SparseSplit split;
@@ -154,15 +154,15 @@ TEST_F(LibsvmTest, A_file_without_examples_is_reported) {
   EXPECT_EQ(error("# nothing\n\n"), "FILE holds no examples");
 }
 
-TEST_F(LibsvmTest, Every_cut_and_every_broken_byte_ends_well) {
+TEST_F(LibsvmTest, A_truncated_or_corrupted_file_is_parsed_or_reported_without_a_crash) {
   const std::string good = "+1 1:0.25 40:1 # c\r\n-1 12345678:1 123456789:2e-3\n1 2:3\n";
   for (size_t i = 0; i < good.size(); ++i) {
     EXPECT_NO_FATAL_FAILURE(error(good.substr(0, i)));
     for (const int byte : {0, 10, 13, 32, 35, 45, 48, 58, 65, 255}) {
-      std::string bent = good;
-      bent[i] = static_cast<char>(byte);
-      const std::string said = error(bent);
-      EXPECT_TRUE(said == "no error" || said.starts_with("FILE")) << said;
+      std::string corrupted = good;
+      corrupted[i] = static_cast<char>(byte);
+      const std::string message = error(corrupted);
+      EXPECT_TRUE(message == "no error" || message.starts_with("FILE")) << message;
     }
   }
 }
@@ -180,7 +180,7 @@ TEST_F(LibsvmTest, Threads_do_not_change_what_is_read) {
   EXPECT_TRUE(one == read_libsvm(path, {}, test::on_threads).examples);
 }
 
-TEST_F(LibsvmTest, A_share_is_held_out_row_by_row) {
+TEST_F(LibsvmTest, A_fraction_of_the_examples_is_held_out_as_whole_rows) {
   std::string text;
   for (int i = 1; i <= 5000; ++i) {
     text += std::to_string(i) + " " + std::to_string(i) + ":" + std::to_string(i) + "\n";
@@ -201,7 +201,7 @@ TEST_F(LibsvmTest, A_share_is_held_out_row_by_row) {
   }
 }
 
-TEST_F(LibsvmTest, Dense_examples_are_held_out_too_and_the_same_ones_in_any_order) {
+TEST_F(LibsvmTest, The_same_dense_examples_are_held_out_after_reordering_the_lines) {
   std::vector<std::string> lines;
   for (int i = 0; i < 2000; ++i) lines.push_back("1 1:" + std::to_string(i) + " 2:0.5\n");
   const auto held_out = [&] {
@@ -213,10 +213,10 @@ TEST_F(LibsvmTest, Dense_examples_are_held_out_too_and_the_same_ones_in_any_orde
     for (size_t i = 0; i < split.test.rows(); ++i) values.insert(split.test.value[2 * i]);
     return values;
   };
-  const std::set<float> then = held_out();
-  EXPECT_NEAR(static_cast<double>(then.size()), 200, 50);
+  const std::set<float> before_reordering = held_out();
+  EXPECT_NEAR(static_cast<double>(before_reordering.size()), 200, 50);
   std::reverse(lines.begin() + 10, lines.end() - 10);
-  EXPECT_EQ(held_out(), then);
+  EXPECT_EQ(held_out(), before_reordering);
 }
 
 TEST(SlowLibsvmDataTest, Adult_has_its_published_counts) {

@@ -14,7 +14,7 @@ namespace {
 using test::error_of;
 using Kind = TableColumn::Kind;
 
-// "number word label": what each column is.
+// Returns the inferred kind of each column, such as "number word label".
 std::string kinds(std::string_view head, const ColumnNames& asked = {},
                   TableUse use = TableUse::linear) {
   constexpr const char* kNames[] = {"label", "left_out", "number", "code", "date", "word", "text"};
@@ -35,12 +35,13 @@ class TableTest : public testing::Test {
     return table;
   }
   std::string error(const std::string& text, const TableFileOptions& options = {}) {
-    std::string what = error_of([&] { read(text, "", options); });
+    std::string message = error_of([&] { read(text, "", options); });
     const std::string path = folder_.path("table");
-    for (size_t at; (at = what.find(path)) != what.npos;) what.replace(at, path.size(), "FILE");
-    return what;
+    for (size_t at; (at = message.find(path)) != message.npos;)
+      message.replace(at, path.size(), "FILE");
+    return message;
   }
-  // "0.3 age 20, 0.7 age 30, job=painter" of a row.
+  // Returns the features of a row as text, such as "0.3 age 20, 0.7 age 30, job=painter".
   static std::string row(const NamedExamples& table, const SparseExamples& set, size_t row) {
     std::string text;
     for (uint64_t i = set.offset[row]; i < set.offset[row + 1]; ++i) {
@@ -55,7 +56,7 @@ class TableTest : public testing::Test {
   const test::TempFolder folder_;
 };
 
-TEST(TablePlanTest, The_label_is_known_by_its_name_or_its_place) {
+TEST(TablePlanTest, The_label_column_is_recognised_by_its_name_or_position) {
   EXPECT_EQ(kinds("id,click,hour,site\n1,0,14,a\n2,1,14,b\n3,0,15,a\n"),
             "number label number word");
   EXPECT_EQ(kinds("age,price\n10,2.5\n20,5.5\n"), "number label");
@@ -74,7 +75,7 @@ TEST(TablePlanTest, The_label_is_known_by_its_name_or_its_place) {
             "column `b` of FILE has 3 different words; a label is a number or one of two words");
 }
 
-TEST(TablePlanTest, Names_and_line_numbers_are_left_out_and_codes_are_words_too) {
+TEST(TablePlanTest, Name_and_id_columns_are_left_out_and_repeating_integers_are_codes) {
   std::string text = "id,name,code,income,y\n";
   for (int i = 0; i < 10'000; ++i) {
     text += std::to_string(i) + ",n" + std::to_string(i) + "," + std::to_string(7 * (i % 300)) +
@@ -88,7 +89,7 @@ TEST(TablePlanTest, Names_and_line_numbers_are_left_out_and_codes_are_words_too)
   EXPECT_EQ(kinds("paid" + rest), "number left_out code number label");
 }
 
-TEST_F(TableTest, A_number_is_a_share_of_two_knots_and_each_word_a_feature) {
+TEST_F(TableTest, A_number_is_split_between_two_knots_and_each_category_is_a_feature) {
   std::string text = "age,job,rich\n";
   for (int i = 0; i <= 40; ++i) text += std::to_string(i) + ",painter,no\n";
   const NamedExamples table = read(text + ",\"a, b\",yes\nNA,,no\n99,painter,yes\n");
@@ -104,7 +105,7 @@ TEST_F(TableTest, A_number_is_a_share_of_two_knots_and_each_word_a_feature) {
   EXPECT_EQ(table.train.features, table.names.size());
 }
 
-TEST_F(TableTest, Whole_numbers_that_come_back_have_a_knot_each_and_larger_ones_count_as_the_last) {
+TEST_F(TableTest, Repeating_integers_get_a_knot_each_and_values_out_of_range_are_clamped) {
   std::string text = "age,y\n";
   for (int i = 0; i < 3000; ++i)
     text += std::to_string(18 + i % 47) + "," + std::to_string(i % 2) + "\n";
@@ -120,7 +121,7 @@ TEST_F(TableTest, Whole_numbers_that_come_back_have_a_knot_each_and_larger_ones_
   EXPECT_EQ(file.about, "");
 }
 
-TEST_F(TableTest, A_date_is_its_day_its_month_its_weekday_and_its_hour) {
+TEST_F(TableTest, A_date_is_encoded_as_day_month_weekday_and_hour) {
   std::string text = "sold,y\n";
   for (int i = 0; i < 600; ++i) {
     text += day_text(19'000 + i / 3) + " " + std::to_string(i % 24) + ":30," +
@@ -150,7 +151,7 @@ TEST(TablePlanTest, Columns_can_be_left_out) {
             "`data.columns.ignore` is \"price\", but the columns of FILE are `a`, `b`, `c`, `y`");
 }
 
-TEST_F(TableTest, Of_long_texts_each_word_is_a_feature) {
+TEST_F(TableTest, Each_word_of_a_free_text_column_is_a_feature) {
   std::string text = "review,good\n";
   for (int i = 0; i < 200; ++i) {
     text += "\"It's THE " + std::to_string(i) + "th, and the best!\"," + (i % 2 ? "yes\n" : "no\n");
@@ -161,7 +162,7 @@ TEST_F(TableTest, Of_long_texts_each_word_is_a_feature) {
             "review:it's, review:the, review:0th, review:and, review:best");
 }
 
-TEST_F(TableTest, A_net_takes_the_most_common_words_of_texts) {
+TEST_F(TableTest, A_net_uses_only_the_most_frequent_words_of_free_text) {
   std::string text = "text,kind\n";
   for (int i = 0; i < 6000; ++i) {
     text += "the word w" + std::to_string(i) + " is " + std::to_string(i % 3) + ",k" +
@@ -177,7 +178,7 @@ TEST_F(TableTest, A_net_takes_the_most_common_words_of_texts) {
   EXPECT_EQ(table.train.offset[6000] - table.train.offset[5999], 4u);
 }
 
-TEST_F(TableTest, A_run_that_continues_reads_numbers_as_before) {
+TEST_F(TableTest, A_resumed_run_encodes_numbers_with_the_knots_of_the_earlier_run) {
   std::string text = "n,shop,y\n";
   const auto line = [](int i) {
     return std::to_string(i * 7919 % 10'007) + ".5," + std::to_string(i % 90) + "," +
@@ -192,7 +193,7 @@ TEST_F(TableTest, A_run_that_continues_reads_numbers_as_before) {
   EXPECT_GT(read(text).names.size(), old.names.size());
 }
 
-TEST_F(TableTest, A_model_of_an_older_version_says_so) {
+TEST_F(TableTest, A_model_from_an_older_version_is_rejected) {
   NamedExamples file;
   file.names.add("age ..20"), file.names.add("age missing");
   file.form = "rich\nno\nyes\nage\nrich\n";
@@ -201,7 +202,7 @@ TEST_F(TableTest, A_model_of_an_older_version_says_so) {
             "the model is of an older version, which read tables in another way; train it again");
 }
 
-TEST_F(TableTest, Classes_are_any_two_words) {
+TEST_F(TableTest, Any_two_words_can_be_the_classes_and_the_expected_one_is_positive) {
   const auto positive = [&](const char* one, const char* other) -> std::string {
     const NamedExamples table =
         read(std::string("1.5,") + one + "\n2.5," + other + "\n3.5," + one + "\n");
@@ -215,7 +216,7 @@ TEST_F(TableTest, Classes_are_any_two_words) {
   EXPECT_EQ(positive("<=50K", ">50K"), ">50K");
 }
 
-TEST_F(TableTest, A_net_takes_numbers_as_they_are_and_many_classes) {
+TEST_F(TableTest, A_net_gets_unchanged_numbers_and_can_have_more_than_two_classes) {
   const std::string text =
       "size,kind,job\n1.5,b,cook\nNA,a,king\n2.5,c,cook\n3,b,cook\n4,a,cook\n5,c,\n";
   const ColumnNames label = {{"label", {"kind"}}};
@@ -248,12 +249,12 @@ TEST_F(TableTest, A_test_file_has_the_same_features_whatever_the_order_of_its_co
     ASSERT_EQ(table.test.rows(), 2u) << test;
     EXPECT_EQ(row(table, table.test, 0), row(table, table.train, 1));
     EXPECT_EQ(table.test.label, (BigArray<float>{1, -1}));
-    EXPECT_EQ(table.test.offset, (BigArray<uint64_t>{0, 2, 3}));  // nobody was a king
+    EXPECT_EQ(table.test.offset, (BigArray<uint64_t>{0, 2, 3}));  // "king" is not a feature
     EXPECT_EQ(table.test.features, table.train.features);
   }
 }
 
-TEST_F(TableTest, Parts_are_read_as_one_file) {
+TEST_F(TableTest, The_files_of_a_folder_are_read_as_one_table) {
   std::filesystem::create_directory(folder_.path("parts"));
   folder_.write("parts/1.csv", "a,b,y\n1.5,x,no\n2.5,y,yes\n");
   folder_.write("parts/2.csv", "b,y,a\nz,no,2.5\n");
@@ -266,7 +267,7 @@ TEST_F(TableTest, Parts_are_read_as_one_file) {
   for (size_t i = 0; i < 4; ++i) EXPECT_EQ(row(all, all.train, i), row(one, one.train, i));
 }
 
-TEST_F(TableTest, A_wrong_line_is_named_or_counted) {
+TEST_F(TableTest, A_malformed_line_is_reported_with_its_number_or_skipped_and_counted) {
   std::string text = "a,y\n1,2.5\n2,3.5\n3\n4,x\n5,\n";
   for (int i = 0; i < 200; ++i) text += "6,1.5\n";
   const TableFileOptions numbers{.classify = false};
@@ -282,7 +283,7 @@ TEST_F(TableTest, A_wrong_line_is_named_or_counted) {
             "column `y` of FILE has 3 different words; a label is a number or one of two words");
 }
 
-TEST_F(TableTest, The_same_examples_are_held_out_wherever_they_stand) {
+TEST_F(TableTest, The_number_of_held_out_examples_does_not_depend_on_the_order_of_the_lines) {
   std::vector<std::string> lines;
   for (int i = 0; i < 3000; ++i) {
     lines.push_back(std::to_string(i) + ",w," + std::to_string(i % 7) + "\n");
@@ -292,19 +293,19 @@ TEST_F(TableTest, The_same_examples_are_held_out_wherever_they_stand) {
     for (const std::string& line : lines) text += line;
     return read(text + more, "", {.classify = false, .hold_out = 0.1}).test.rows();
   };
-  const size_t then = held_out("");
-  EXPECT_NEAR(static_cast<double>(then), 300, 60);
+  const size_t original_count = held_out("");
+  EXPECT_NEAR(static_cast<double>(original_count), 300, 60);
   EXPECT_EQ(read("a,b,y\n" + lines[0] + lines[1], "7,w,0.5\n", {.classify = false, .hold_out = 0.9})
                 .test.rows(),
             1u);
   std::reverse(lines.begin() + 10, lines.end());
-  EXPECT_EQ(held_out(""), then);
+  EXPECT_EQ(held_out(""), original_count);
   // Where there are only a few different lines, some of each are held out.
   for (size_t i = 0; i < lines.size(); ++i) lines[i] = i % 2 == 0 ? "1,w,0.5\n" : "1,w,2\n";
   EXPECT_NEAR(static_cast<double>(held_out("2,v,1.5\n")), 300, 60);
 }
 
-TEST_F(TableTest, Words_that_training_did_not_have_are_reported) {
+TEST_F(TableTest, Categories_that_are_not_in_the_training_data_are_reported) {
   NamedExamples table = read("code,y\n7,1.5\n8,2.5\nx,3.5\n", "", {.classify = false});
   NamedExamples file;
   file.names = table.names, file.form = table.form;

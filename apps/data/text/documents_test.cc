@@ -7,32 +7,33 @@
 namespace hemiola {
 namespace {
 
-class Bags : public testing::Test {
+class DocumentsTest : public testing::Test {
  protected:
-  // "a a b|c|", or the error without the folder.
+  // Returns the training documents in the form "a a b|c|", or the error message with the folder
+  // removed from its paths.
   std::string read(const std::string& text, const std::string& vocab = "") try {
     set_ = {};
     data_.train = folder_.write("d", text);
     options_.vocab = vocab.empty() ? "" : folder_.write("v", vocab);
     read_documents(data_, options_, in_order, set_);
-    return spelt(set_.train);
+    return as_text(set_.train);
   } catch (const Error& error) {
-    std::string said = error.what();
+    std::string message = error.what();
     const std::string folder = folder_.path("");
-    for (size_t at; (at = said.find(folder)) != said.npos;) said.erase(at, folder.size());
-    return said;
+    for (size_t at; (at = message.find(folder)) != message.npos;) message.erase(at, folder.size());
+    return message;
   }
 
   std::string read_new(const std::string& text) {
-    return spelt(read_documents(folder_.write("new", text), set_.vocabulary, in_order));
+    return as_text(read_documents(folder_.write("new", text), set_.vocabulary, in_order));
   }
 
-  std::string spelt(const Documents& documents) const {
+  std::string as_text(const Documents& documents) const {
     std::string text;
     for (size_t d = 0; d < documents.size(); ++d, text += '|') {
-      const char* blank = "";
+      const char* separator = "";
       for (const uint32_t w : documents[d])
-        text.append(std::exchange(blank, " ")).append(set_.vocabulary.words.name(w));
+        text.append(std::exchange(separator, " ")).append(set_.vocabulary.words.name(w));
     }
     return text;
   }
@@ -43,7 +44,7 @@ class Bags : public testing::Test {
   DocumentSet set_;
 };
 
-TEST_F(Bags, All_forms_give_the_same_documents) {
+TEST_F(DocumentsTest, All_file_formats_give_the_same_documents) {
   for (const char* text :
        {"3\n3\n3\n1 1 2\n1 2 1\n3 3 1\n", "3\r\n3\r\n3\r\n1 1 2\r\n1\t2 1\r\n3 3 1",
         "+1 1:2 2:1\n-1\n-1 3:1 # last\n", "# from 0\n0:2.0 1:1\n\n2:1", "A a, x b.\n\nc"}) {
@@ -52,14 +53,14 @@ TEST_F(Bags, All_forms_give_the_same_documents) {
   }
 }
 
-TEST_F(Bags, Words_without_names_keep_their_numbers) {
+TEST_F(DocumentsTest, Without_a_vocabulary_file_words_are_named_by_their_numbers) {
   EXPECT_EQ(read("1 3:2 7:1\n"), "3 3 7|");
   EXPECT_EQ(read_new("1 0:1 3:1 8:1\n"), "3|");
   EXPECT_EQ(read("1 0:2 7:1\n"), "0 0 7|");
   EXPECT_EQ(read_new("1 7:1\n"), "7|");
 }
 
-TEST_F(Bags, A_text_loses_its_rarest_and_commonest_words) {
+TEST_F(DocumentsTest, The_rarest_and_most_frequent_words_of_a_text_are_dropped) {
   options_ = {.min_count = 2, .drop_common = 1};
   EXPECT_EQ(read("the cat the dog\nthe end\ndog cat\n"), "cat dog|dog cat|");
   EXPECT_THROW(read_new("1 1:2\n"), Error);
@@ -68,7 +69,7 @@ TEST_F(Bags, A_text_loses_its_rarest_and_commonest_words) {
             "chosen them; leave both out");
 }
 
-TEST_F(Bags, A_share_of_a_long_text_is_held_out_unless_a_file_is) {
+TEST_F(DocumentsTest, A_tenth_of_the_documents_is_held_out_unless_there_is_a_test_file) {
   std::string text;
   for (int d = 0; d < 80'000; ++d)
     text += "a" + std::to_string(d % 300) + " b" + std::to_string(d / 300) + "\n";
@@ -78,10 +79,10 @@ TEST_F(Bags, A_share_of_a_long_text_is_held_out_unless_a_file_is) {
   data_.test = folder_.write("t", "a1 new b2\na1\n");
   read(text);
   EXPECT_EQ(set_.train.size(), 80'000U);
-  EXPECT_EQ(spelt(set_.test), "a1 b2|");
+  EXPECT_EQ(as_text(set_.test), "a1 b2|");
 }
 
-TEST_F(Bags, A_mistake_is_named_with_its_line) {
+TEST_F(DocumentsTest, Invalid_input_is_reported_with_its_file_and_line) {
   EXPECT_EQ(read("1\n2\n1\n1 3 1\n"), "d:4: expected a word from 1 to 2, found `1 3 1`");
   EXPECT_EQ(read("1\n2\n1\n1 2\n"), "d:4: expected `document word count`, found `1 2`");
   EXPECT_EQ(read("3\n2\n2\n2 1 1\n1 1 1\n"),

@@ -28,7 +28,7 @@ std::string text_of(const Corpus& corpus) {
   return text;
 }
 
-TEST(Text, Words_are_numbered_by_how_common_they_are_and_rare_ones_are_not_there) {
+TEST(Text, Words_are_numbered_by_frequency_and_rare_words_are_dropped) {
   TempFolder folder;
   const auto path = folder.write("t", "b a c\ta \r\n\n  c b a x\n\nx2 y");
   const Corpus corpus = read(path, 2);
@@ -41,7 +41,7 @@ TEST(Text, Words_are_numbered_by_how_common_they_are_and_rare_ones_are_not_there
   EXPECT_EQ(text_of(corpus), "b a c a\nc b a\n");
 }
 
-TEST(Text, A_file_without_a_line_end_reads_the_same_in_any_packing_and_with_any_number_of_threads) {
+TEST(Text, A_file_without_line_breaks_reads_the_same_when_compressed_and_on_several_threads) {
   TempFolder folder;
   Random random(1);
   std::string text;
@@ -64,7 +64,7 @@ TEST(Text, A_file_without_a_line_end_reads_the_same_in_any_packing_and_with_any_
   }
 }
 
-TEST(Text, Shards_are_one_text_and_each_ends_a_sentence) {
+TEST(Text, Several_files_are_read_as_one_text_and_each_ends_a_sentence) {
   TempFolder folder;
   folder.write("part2.txt", "c c a");
   folder.write("part1.txt", "a b");
@@ -77,7 +77,7 @@ TEST(Text, Shards_are_one_text_and_each_ends_a_sentence) {
   EXPECT_EQ(text_of(corpus), "a b\nc c a\nb a\n");
 }
 
-TEST(Text, A_text_of_which_nothing_is_left_is_an_error) {
+TEST(Text, A_text_without_any_word_that_is_frequent_enough_is_an_error) {
   TempFolder folder;
   const auto blank = folder.write("blank", " \n\t\n"), rare = folder.write("rare", "a b a\n");
   EXPECT_EQ(error_of([&] { read(blank, 1); }), "there are no words in " + blank);

@@ -14,16 +14,16 @@ Dictionary words_of(std::initializer_list<const char*> names) {
   return words;
 }
 
-TEST(WordEval, Analogies_come_with_their_kind_and_unknown_words_are_counted) {
+TEST(WordEval, Analogies_are_grouped_by_kind_and_those_with_unknown_words_are_counted) {
   TempFolder folder;
   const auto path = folder.write("q",
                                  ": capital-world\nAthens Greece Oslo Norway\nAthens Greece "
                                  "Rome Italy\r\n\n: gram1-adverb\ncalm calmly oslo Norway\n");
   const auto words = words_of({"athens", "greece", "oslo", "norway", "Norway", "calm", "calmly"});
   const Analogies analogies = read_analogies(path, words);
-  using Fours = std::vector<std::array<uint32_t, 4>>;
-  EXPECT_EQ(analogies.semantic, (Fours{{0, 1, 2, 4}}));  // the written form comes before lower case
-  EXPECT_EQ(analogies.syntactic, (Fours{{5, 6, 2, 4}}));
+  using Questions = std::vector<std::array<uint32_t, 4>>;
+  EXPECT_EQ(analogies.semantic, (Questions{{0, 1, 2, 4}}));  // "Norway" is preferred to "norway"
+  EXPECT_EQ(analogies.syntactic, (Questions{{5, 6, 2, 4}}));
   EXPECT_EQ(analogies.unknown, 1u);
 }
 
@@ -40,7 +40,7 @@ TEST(WordEval, Similarities_come_with_scores_and_a_name_for_the_metric) {
   EXPECT_EQ(other.name, "myset");
 }
 
-TEST(WordEval, A_line_of_another_kind_is_an_error_with_its_place) {
+TEST(WordEval, A_malformed_line_is_reported_with_its_file_and_line_number) {
   TempFolder folder;
   const auto q = folder.write("q", ": a\nw x y z\nw x y\n"), s = folder.write("s", "a b much\n");
   EXPECT_EQ(error_of([&] { read_analogies(q, Dictionary()); }),
@@ -49,7 +49,7 @@ TEST(WordEval, A_line_of_another_kind_is_an_error_with_its_place) {
             s + ":1: expected `word word score`, found `a b much`");
 }
 
-TEST(SlowWordEval, The_public_sets_have_the_sizes_that_their_page_says) {
+TEST(SlowWordEval, The_public_benchmarks_have_their_published_sizes) {
   const std::string questions = test::shared_data("word-eval/questions-words.txt");
   if (questions.empty()) GTEST_SKIP() << "no ../shared/data/word-eval";
   EXPECT_EQ(read_analogies(questions, Dictionary()).unknown, 19'544u);

@@ -38,13 +38,13 @@ TEST_F(CountTest, After_all_epochs_nothing_is_missing_and_nothing_repeated) {
   EXPECT_EQ(evaluated(), (std::vector<double>{0, 0}));
 }
 
-TEST_F(CountTest, A_block_too_few_is_missing_in_both_tables) {
+TEST_F(CountTest, A_skipped_block_counts_as_missing_in_both_tables) {
   train_all(kEpochs - 1);
   train(0), train(1);
   EXPECT_EQ(evaluated(), (std::vector<double>{2 * 500, 0}));
 }
 
-TEST_F(CountTest, A_block_too_many_is_repeated_in_both_tables) {
+TEST_F(CountTest, A_block_that_is_trained_again_counts_as_repeated_in_both_tables) {
   train_all(kEpochs);
   train(2);
   EXPECT_EQ(evaluated(), (std::vector<double>{0, 2 * 500}));
@@ -64,7 +64,7 @@ TEST(Count, Metrics_have_names) {
   EXPECT_EQ(metrics[1].name, "repeated");
 }
 
-TEST(Count, More_than_floats_can_count_is_refused) {
+TEST(Count, Counts_that_a_float_cannot_hold_exactly_are_rejected) {
   EXPECT_THROW(CountTask({.examples = 100'000'000, .epochs = 100}), Error);
 }
 

@@ -12,7 +12,7 @@
 namespace hemiola {
 namespace {
 
-struct Made {
+struct LabelledImages {
   DenseImageShape shape;
   uint32_t classes = 0;
   std::vector<uint8_t> pixels, labels;
@@ -23,24 +23,25 @@ struct Made {
 uint8_t byte_of(double x) { return static_cast<uint8_t>(std::clamp(x, 0.0, 255.0)); }
 
 // Two pixels, dark or bright, with noise; the label is whether they differ.
-Made xor_images(size_t n, uint64_t seed) {
-  Made made{{1, 2, 1}, 2, {}, {}};
+LabelledImages xor_images(size_t n, uint64_t seed) {
+  LabelledImages data{{1, 2, 1}, 2, {}, {}};
   Random random(seed);
   for (size_t i = 0; i < n; ++i) {
     const bool a = random.chance(0.5), b = random.chance(0.5);
-    made.pixels.push_back(byte_of((a ? 200 : 50) + 15 * random.normal()));
-    made.pixels.push_back(byte_of((b ? 200 : 50) + 15 * random.normal()));
-    made.labels.push_back(a != b);
+    data.pixels.push_back(byte_of((a ? 200 : 50) + 15 * random.normal()));
+    data.pixels.push_back(byte_of((b ? 200 : 50) + 15 * random.normal()));
+    data.labels.push_back(a != b);
   }
-  return made;
+  return data;
 }
 
-// A bright bar somewhere: upright, lying or slanted. Single pixels do not tell the class.
-Made bar_images(size_t n, uint64_t seed) {
-  Made made{{10, 10, 1}, 3, std::vector<uint8_t>(n * 100), {}};
+// Each image has a bright bar at a random position, and the label is whether it is vertical,
+// horizontal or diagonal. Single pixels do not reveal the class.
+LabelledImages bar_images(size_t n, uint64_t seed) {
+  LabelledImages data{{10, 10, 1}, 3, std::vector<uint8_t>(n * 100), {}};
   Random random(seed);
   for (size_t i = 0; i < n; ++i) {
-    uint8_t* image = made.pixels.data() + i * 100;
+    uint8_t* image = data.pixels.data() + i * 100;
     for (size_t p = 0; p < 100; ++p) image[p] = byte_of(60 + 20 * random.normal());
     const auto label = static_cast<uint8_t>(random.below(3));
     const size_t y = random.below(6), x = random.below(6);
@@ -48,16 +49,16 @@ Made bar_images(size_t n, uint64_t seed) {
       const size_t py = label == 1 ? y : y + s, px = label == 0 ? x : x + s;
       image[py * 10 + px] = byte_of(200 + 20 * random.normal());
     }
-    made.labels.push_back(label);
+    data.labels.push_back(label);
   }
-  return made;
+  return data;
 }
 
-DenseData data_of(const Made& train, const Made& test) {
+DenseData data_of(const LabelledImages& train, const LabelledImages& test) {
   return {train.images(), test.images(), train.shape, train.classes};
 }
 
-LossSum epoch_of(const DenseTask& task, uint32_t epoch, Parameters& params) {
+LossSum train_epoch(const DenseTask& task, uint32_t epoch, Parameters& params) {
   LossSum sum;
   for (uint32_t b = 0; b < task.plan(1).blocks.size(); ++b) {
     const LossSum part = task.train({b, epoch, {}}, params);
@@ -75,19 +76,19 @@ double accuracy(const DenseTask& task, Parameters& params) {
   return metrics.at(0).value;
 }
 
-double accuracy_after(const Made& train, const Made& test, const DenseOptions& options,
-                      uint32_t epochs) {
+double accuracy_after(const LabelledImages& train, const LabelledImages& test,
+                      const DenseOptions& options, uint32_t epochs) {
   const DenseTask task(data_of(train, test), options);
   LocalTables tables(task.tables(), false);
   LocalParameters params(tables);
-  for (uint32_t e = 0; e < epochs; ++e) epoch_of(task, e, params);
+  for (uint32_t e = 0; e < epochs; ++e) train_epoch(task, e, params);
   return accuracy(task, params);
 }
 
 TEST(Dense, A_hidden_layer_learns_xor_and_a_net_without_one_does_not) {
-  const Made train = xor_images(4'000, 1), test = xor_images(1'000, 2);
+  const LabelledImages train = xor_images(4'000, 1), test = xor_images(1'000, 2);
   EXPECT_LT(accuracy_after(train, test, {}, 10), 0.8);
-  const DenseOptions ways[] = {
+  const DenseOptions variants[] = {
       {},
       {.momentum = 0.9f},
       {.momentum = 0.9f, .nesterov = true},
@@ -96,21 +97,21 @@ TEST(Dense, A_hidden_layer_learns_xor_and_a_net_without_one_does_not) {
       {.momentum = 0.9f, .clip = 0.5f},
       {.momentum = 0.9f, .dropout = 0.1f},
   };
-  for (size_t way = 0; way < std::size(ways); ++way) {
-    DenseOptions options = ways[way];
+  for (size_t variant = 0; variant < std::size(variants); ++variant) {
+    DenseOptions options = variants[variant];
     options.hidden = {options.dropout > 0 ? 32U : 8U};
-    EXPECT_GT(accuracy_after(train, test, options, 10), 0.99) << "way " << way;
+    EXPECT_GT(accuracy_after(train, test, options, 10), 0.99) << "variant " << variant;
   }
 }
 
-TEST(Dense, No_step_is_longer_than_its_limit_says) {
-  const Made train = bar_images(60, 2);
+TEST(Dense, Clipping_limits_the_norm_of_a_step) {
+  const LabelledImages train = bar_images(60, 2);
   for (const bool latched : {false, true}) {
     const DenseTask task(data_of(train, train), {.hidden = {9}, .rate = 0.5f, .clip = 0.01f});
     const LocalTables before(task.tables(), latched);
     LocalTables after(task.tables(), latched);
     LocalParameters params(after);
-    epoch_of(task, 0, params);
+    train_epoch(task, 0, params);
     ASSERT_EQ(params.steps(), 1U);
     double squares = 0;
     for (uint32_t t = 0; t < after.size(); ++t) {
@@ -123,19 +124,19 @@ TEST(Dense, No_step_is_longer_than_its_limit_says) {
   }
 }
 
-TEST(Dense, Filters_learn_what_lies_anywhere_and_softmax_regression_does_not) {
-  const Made train = bar_images(3'000, 3), test = bar_images(500, 4);
+TEST(Dense, A_convolution_learns_bars_at_any_position_and_softmax_regression_does_not) {
+  const LabelledImages train = bar_images(3'000, 3), test = bar_images(500, 4);
   DenseOptions options;
   EXPECT_LT(accuracy_after(train, test, options, 4), 0.7);
   options.filters = {8};
   options.momentum = 0.9f;
-  options.change.flip = true;  // a slanted bar stays slanted
+  options.change.flip = true;  // mirroring does not change the class of a bar
   EXPECT_GT(accuracy_after(train, test, options, 4), 0.97);
 }
 
-TEST(Dense, Rows_reached_by_pointer_or_under_latches_end_as_rows_reached_directly) {
-  const Made train = bar_images(300, 5);
-  struct Way {
+TEST(Dense, Access_by_pointer_or_under_latches_gives_the_same_weights_as_direct_access) {
+  const LabelledImages train = bar_images(300, 5);
+  struct AccessMode {
     bool latched, by_pointer;
   };
   for (const float momentum : {0.f, 0.8f}) {
@@ -147,11 +148,12 @@ TEST(Dense, Rows_reached_by_pointer_or_under_latches_end_as_rows_reached_directl
     const DenseTask task(data_of(train, train), options);
     LocalTables want(task.tables(), false);
     LocalParameters direct(want);
-    const double loss = epoch_of(task, 0, direct).sum;
-    for (const Way& way : {Way{false, true}, Way{true, false}, Way{true, true}}) {
-      LocalTables got(task.tables(), way.latched);
-      LocalParameters params(got, way.by_pointer);
-      EXPECT_NEAR(epoch_of(task, 0, params).sum, loss, 1e-4 * loss);
+    const double loss = train_epoch(task, 0, direct).sum;
+    for (const AccessMode& mode :
+         {AccessMode{false, true}, AccessMode{true, false}, AccessMode{true, true}}) {
+      LocalTables got(task.tables(), mode.latched);
+      LocalParameters params(got, mode.by_pointer);
+      EXPECT_NEAR(train_epoch(task, 0, params).sum, loss, 1e-4 * loss);
       for (uint32_t t = 0; t < want.size(); ++t) {
         for (uint32_t k = 0; k < want.row_count(TableId{t}); ++k) {
           const auto a = want.row(TableId{t}, Key{k}), b = got.row(TableId{t}, Key{k});
@@ -159,25 +161,25 @@ TEST(Dense, Rows_reached_by_pointer_or_under_latches_end_as_rows_reached_directl
         }
       }
       EXPECT_EQ(direct.steps(), params.steps());
-      EXPECT_EQ(way.by_pointer, params.prefetched() > 0);
+      EXPECT_EQ(mode.by_pointer, params.prefetched() > 0);
     }
   }
 }
 
-TEST(Dense, The_first_loss_is_about_the_logarithm_of_the_classes) {
-  const Made train = bar_images(2'000, 6);
+TEST(Dense, The_initial_loss_is_about_the_logarithm_of_the_number_of_classes) {
+  const LabelledImages train = bar_images(2'000, 6);
   DenseOptions options;
   options.rate = 1e-9f;
   const DenseTask task(data_of(train, train), options);
   LocalTables tables(task.tables(), false);
   LocalParameters params(tables);
-  const LossSum loss = epoch_of(task, 0, params);
+  const LossSum loss = train_epoch(task, 0, params);
   EXPECT_EQ(loss.examples, 2'000);
   EXPECT_NEAR(loss.sum / loss.examples, std::log(3), 0.4);
 }
 
 TEST(Dense, Threads_on_the_same_rows_still_learn_with_and_without_latches) {
-  const Made train = xor_images(8'000, 7), test = xor_images(1'000, 8);
+  const LabelledImages train = xor_images(8'000, 7), test = xor_images(1'000, 8);
   DenseOptions options;
   options.hidden = {16};
   options.workers = 2;
@@ -201,8 +203,8 @@ TEST(Dense, Threads_on_the_same_rows_still_learn_with_and_without_latches) {
   }
 }
 
-TEST(Dense, A_block_is_whole_batches_and_every_example_is_in_one) {
-  const Made train = xor_images(1'000, 9);
+TEST(Dense, Blocks_consist_of_whole_batches_and_cover_all_examples) {
+  const LabelledImages train = xor_images(1'000, 9);
   for (const uint32_t workers : {1U, 3U, 50U}) {
     DenseOptions options;
     options.batch = 10;
@@ -218,7 +220,7 @@ TEST(Dense, A_block_is_whole_batches_and_every_example_is_in_one) {
 }
 
 TEST(Dense, Tables_have_a_row_for_each_input_and_state_only_when_it_is_needed) {
-  const Made train = bar_images(10, 1);
+  const LabelledImages train = bar_images(10, 1);
   DenseOptions options;
   options.filters = {4};
   options.hidden = {6};
@@ -230,15 +232,15 @@ TEST(Dense, Tables_have_a_row_for_each_input_and_state_only_when_it_is_needed) {
   EXPECT_EQ(plain[1].row_length, 6u);
   EXPECT_NE(plain[0].init.seed, plain[1].init.seed);
   options.momentum = 0.5f;
-  const auto moving = DenseTask(data_of(train, train), options).tables();
-  EXPECT_EQ(moving[1].row_length, 12u);
-  EXPECT_EQ(moving[1].values(), 6u);
+  const auto with_momentum = DenseTask(data_of(train, train), options).tables();
+  EXPECT_EQ(with_momentum[1].row_length, 12u);
+  EXPECT_EQ(with_momentum[1].values(), 6u);
   options.optimizer = Optimizer::adam;
   EXPECT_EQ(DenseTask(data_of(train, train), options).tables()[1].row_length, 20u);
 }
 
-TEST(Dense, Facts_are_what_a_prediction_needs_besides_the_rows) {
-  Made train = bar_images(10, 1);
+TEST(Dense, The_facts_contain_the_image_shape_the_classes_and_the_normalisation) {
+  LabelledImages train = bar_images(10, 1);
   std::fill(train.pixels.begin(), train.pixels.end(), 7);
   train.pixels[0] = 9;
   const auto facts = DenseTask(data_of(train, train), {}).facts();
@@ -249,7 +251,7 @@ TEST(Dense, Facts_are_what_a_prediction_needs_besides_the_rows) {
   EXPECT_NEAR(facts.at("deviation_0"), 0.0632, 1e-4);
 }
 
-std::string what_of(auto&& run) {
+std::string thrown_message(auto&& run) {
   try {
     run();
   } catch (const Error& error) {
@@ -258,22 +260,22 @@ std::string what_of(auto&& run) {
   return "nothing was thrown";
 }
 
-TEST(Dense, A_rate_that_makes_training_diverge_is_named) {
-  const Made train = bar_images(500, 1);
+TEST(Dense, Divergence_is_reported_with_the_learning_rate) {
+  const LabelledImages train = bar_images(500, 1);
   DenseOptions options;
   options.hidden = {20};
   options.rate = 1e6f;
   const DenseTask task(data_of(train, train), options);
   LocalTables tables(task.tables(), false);
   LocalParameters params(tables);
-  const std::string what = what_of([&] {
-    for (uint32_t e = 0; e < 20; ++e) epoch_of(task, e, params);
+  const std::string message = thrown_message([&] {
+    for (uint32_t e = 0; e < 20; ++e) train_epoch(task, e, params);
   });
-  EXPECT_NE(what.find("lower train.learning_rate (it is 1000000"), std::string::npos) << what;
+  EXPECT_NE(message.find("lower train.learning_rate (it is 1000000"), std::string::npos) << message;
 }
 
-TEST(Dense, Nodes_that_merge_do_not_raise_a_rate_that_is_high_already) {
-  const Made train = bar_images(10, 1);
+TEST(Dense, The_merge_scheme_does_not_scale_up_a_learning_rate_that_is_already_high) {
+  const LabelledImages train = bar_images(10, 1);
   const auto scaling_text = [&](float momentum) {
     DenseOptions options{.momentum = momentum, .rate = 0.1F};
     options.parallelism = {.workers = 16, .averages = true, .merges = true};
@@ -283,10 +285,10 @@ TEST(Dense, Nodes_that_merge_do_not_raise_a_rate_that_is_high_already) {
   EXPECT_EQ(scaling_text(0.9F), "");
 }
 
-TEST(Dense, Data_and_settings_that_cannot_be_are_errors_with_names) {
-  Made train = bar_images(10, 1);
+TEST(Dense, Invalid_data_and_settings_are_rejected_with_the_cause) {
+  LabelledImages train = bar_images(10, 1);
   const auto make = [&](const DenseOptions& options) {
-    return what_of([&] { DenseTask(data_of(train, train), options); });
+    return thrown_message([&] { DenseTask(data_of(train, train), options); });
   };
   EXPECT_NE(make({.momentum = 1}).find("train.momentum"), std::string::npos);
   EXPECT_NE(make({.rate = -1}).find("train.learning_rate"), std::string::npos);

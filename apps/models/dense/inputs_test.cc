@@ -16,7 +16,7 @@ std::vector<NetInput> inputs_of(const std::string& model, const std::string& kno
   return net_inputs(ModelReader(folder.path("")));
 }
 
-TEST(NetInputs, Each_has_the_mean_and_deviation_that_it_is_scaled_by) {
+TEST(NetInputs, Each_input_has_the_mean_and_deviation_that_it_is_scaled_by) {
   const auto inputs = inputs_of("dense", "2 2\nno\nyes\n41.5 12\n0.25 0.5\nform");
   ASSERT_EQ(inputs.size(), 2U);
   EXPECT_EQ(inputs[0].name, "age");
@@ -25,7 +25,7 @@ TEST(NetInputs, Each_has_the_mean_and_deviation_that_it_is_scaled_by) {
   EXPECT_EQ(inputs[1].deviation, 0.5F);
 }
 
-TEST(NetInputs, Images_and_other_models_have_none) {
+TEST(NetInputs, Nets_for_images_and_other_kinds_of_model_list_no_inputs) {
   EXPECT_TRUE(inputs_of("dense", "").empty());
   EXPECT_TRUE(inputs_of("linear", "2 2\nno\nyes\n41.5 12\n0.25 0.5\nform").empty());
 }

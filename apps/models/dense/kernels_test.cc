@@ -21,10 +21,10 @@ Floats floats(size_t n, uint64_t seed) {
   return x;
 }
 
-void expect_near(const Floats& got, const Floats& want, double share) {
+void expect_near(const Floats& got, const Floats& want, double tolerance) {
   ASSERT_EQ(got.size(), want.size());
   for (size_t i = 0; i < got.size(); ++i) {
-    ASSERT_NEAR(got[i], want[i], share * (1 + std::abs(want[i]))) << "at " << i;
+    ASSERT_NEAR(got[i], want[i], tolerance * (1 + std::abs(want[i]))) << "at " << i;
   }
 }
 
@@ -66,7 +66,7 @@ Floats product(const DenseKernels& kernels, const Shape& s, bool by_pointer, boo
   return c;
 }
 
-TEST_P(DenseKernelsTest, Products_are_what_the_plain_twin_says) {
+TEST_P(DenseKernelsTest, Matrix_products_match_the_reference) {
   for (const Shape& s : {Shape{1, 1, 1},
                          {3, 5, 10},
                          {6, 300, 16},
@@ -76,15 +76,16 @@ TEST_P(DenseKernelsTest, Products_are_what_the_plain_twin_says) {
                          {25, 70, 65},
                          {9, 513, 130},
                          {8, 40, 100}}) {
-    for (int way = 0; way < 8; ++way) {
-      SCOPED_TRACE(testing::Message() << s.m << " x " << s.k << " x " << s.n << ", way " << way);
-      expect_near(product(fast(), s, way & 1, way & 2, way & 4),
-                  product(DenseKernels::plain, s, way & 1, way & 2, way & 4), 1e-5);
+    for (int variant = 0; variant < 8; ++variant) {
+      SCOPED_TRACE(testing::Message()
+                   << s.m << " x " << s.k << " x " << s.n << ", variant " << variant);
+      expect_near(product(fast(), s, variant & 1, variant & 2, variant & 4),
+                  product(DenseKernels::plain, s, variant & 1, variant & 2, variant & 4), 1e-5);
     }
   }
 }
 
-TEST_P(DenseKernelsTest, Products_without_packing_are_what_the_plain_twin_says) {
+TEST_P(DenseKernelsTest, Matrix_products_without_packing_match_the_reference) {
   for (const Shape& s : {Shape{1, 1, 16}, {16, 300, 80}, {7, 513, 128}}) {
     const Floats a = floats(s.m * s.k, 1), b = floats(s.k * (s.n + 3), 2);
     std::vector<uint32_t> row, column;
@@ -100,7 +101,7 @@ TEST_P(DenseKernelsTest, Products_without_packing_are_what_the_plain_twin_says) 
   }
 }
 
-TEST_P(DenseKernelsTest, Bytes_biases_masks_and_sums_are_what_the_plain_twin_says) {
+TEST_P(DenseKernelsTest, Normalisation_biases_masks_and_column_sums_match_the_reference) {
   for (const size_t n : {1, 7, 16, 30, 100}) {
     const auto run = [&](const DenseKernels& kernels) {
       std::vector<uint8_t> bytes(n);
@@ -121,12 +122,12 @@ TEST_P(DenseKernelsTest, Bytes_biases_masks_and_sums_are_what_the_plain_twin_say
   }
 }
 
-TEST_P(DenseKernelsTest, Pooling_and_its_way_back_are_what_the_plain_twin_says) {
+TEST_P(DenseKernelsTest, Pooling_and_its_gradient_match_the_reference) {
   for (const size_t n : {1, 5, 16, 32, 52}) {
     constexpr size_t kPixels = 3;
     const auto run = [&](const DenseKernels& kernels) {
       Floats top = floats(2 * kPixels * n, 1), bottom = floats(2 * kPixels * n, 2);
-      top[n] = top[0], bottom[0] = top[0];  // the first of equal values counts
+      top[n] = top[0], bottom[0] = top[0];  // a tie, which the first value wins
       Floats all(kPixels * n);
       std::vector<uint8_t> which(kPixels * n);
       kernels.pool(top.data(), bottom.data(), kPixels, n, floats(n, 3).data(), all.data(),
@@ -142,7 +143,7 @@ TEST_P(DenseKernelsTest, Pooling_and_its_way_back_are_what_the_plain_twin_says) 
   }
 }
 
-TEST_P(DenseKernelsTest, Updates_are_what_the_plain_twin_says) {
+TEST_P(DenseKernelsTest, Optimiser_updates_match_the_reference) {
   using Kind = DenseStep::Kind;
   for (const Kind kind : {Kind::sgd, Kind::momentum, Kind::nesterov, Kind::adagrad, Kind::adam}) {
     for (const size_t n : {1, 10, 37, 128}) {

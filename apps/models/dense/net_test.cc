@@ -1,4 +1,5 @@
-// Compares gradients with finite differences of a simple net in double, which is written here.
+// Compares DenseNet with a simple reference net in double precision, which this file implements.
+// Gradients are compared with the finite differences of the reference.
 #include "models/dense/net.h"
 
 #include <gtest/gtest.h>
@@ -16,9 +17,9 @@ namespace {
 
 using Doubles = std::vector<double>;
 
-// The rows of all layers, in double and as floats for the net.
+// The weights of all layers, as doubles for the reference net and as floats for DenseNet.
 struct Weights {
-  std::vector<Doubles> plain;
+  std::vector<Doubles> doubles;
   std::vector<std::vector<float>> floats;
   std::vector<std::vector<float*>> at;
   std::vector<size_t> strides;
@@ -28,14 +29,14 @@ struct Weights {
     for (const DenseLayer& layer : layers) {
       const size_t stride = layer.outputs + state;
       strides.push_back(stride);
-      plain.emplace_back();
+      doubles.emplace_back();
       floats.emplace_back(layer.rows() * stride);
       at.emplace_back();
       for (size_t i = 0; i < layer.rows(); ++i) {
         at.back().push_back(floats.back().data() + i * stride);
         for (size_t o = 0; o < layer.outputs; ++o) {
           const auto w = static_cast<float>(random.uniform(-0.5, 0.5));
-          plain.back().push_back(w);
+          doubles.back().push_back(w);
           at.back().back()[o] = w;
         }
       }
@@ -52,7 +53,7 @@ struct Weights {
   }
 };
 
-Doubles plain_full(const DenseLayer& layer, const Doubles& in, const Doubles& w) {
+Doubles reference_full(const DenseLayer& layer, const Doubles& in, const Doubles& w) {
   Doubles out(layer.outputs);
   for (size_t o = 0; o < layer.outputs; ++o) {
     out[o] = w[layer.inputs() * layer.outputs + o];
@@ -62,7 +63,7 @@ Doubles plain_full(const DenseLayer& layer, const Doubles& in, const Doubles& w)
   return out;
 }
 
-Doubles plain_conv(const DenseLayer& layer, const Doubles& in, const Doubles& w) {
+Doubles reference_conv(const DenseLayer& layer, const Doubles& in, const Doubles& w) {
   const auto height = static_cast<int>(layer.in.height), width = static_cast<int>(layer.in.width);
   const auto channels = static_cast<int>(layer.in.channels);
   const auto outputs = static_cast<int>(layer.outputs);
@@ -93,14 +94,14 @@ Doubles plain_conv(const DenseLayer& layer, const Doubles& in, const Doubles& w)
 }
 
 // The mean cross-entropy.
-double plain_loss(const std::vector<DenseLayer>& layers, const std::vector<Doubles>& images,
-                  const std::vector<uint8_t>& labels, const std::vector<Doubles>& weights) {
+double reference_loss(const std::vector<DenseLayer>& layers, const std::vector<Doubles>& images,
+                      const std::vector<uint8_t>& labels, const std::vector<Doubles>& weights) {
   double loss = 0;
   for (size_t i = 0; i < images.size(); ++i) {
     Doubles x = images[i];
     for (size_t l = 0; l < layers.size(); ++l) {
-      x = layers[l].kind == DenseLayer::Kind::conv ? plain_conv(layers[l], x, weights[l])
-                                                   : plain_full(layers[l], x, weights[l]);
+      x = layers[l].kind == DenseLayer::Kind::conv ? reference_conv(layers[l], x, weights[l])
+                                                   : reference_full(layers[l], x, weights[l]);
     }
     double sum = 0;
     for (const double score : x) sum += std::exp(score);
@@ -143,14 +144,14 @@ std::vector<Case> cases() {
           Case({6, 7, 2}, {3}, {}, 3, 4), Case({9, 8, 1}, {4, 5}, {6}, 3, 3)};
 }
 
-TEST(DenseNet, Loss_and_scores_are_those_of_the_plain_net) {
+TEST(DenseNet, Loss_and_scores_match_the_reference_net) {
   for (const Case& c : cases()) {
     for (const DenseKernels* kernels : test::all_kernels<DenseKernels>()) {
       Weights weights(c.layers, 1, 0);
       DenseNet net(c.layers, *kernels, 8);
       c.put(net.input());
       net.forward(weights.places(false), c.images.size());
-      const double want = plain_loss(c.layers, c.images, c.labels, weights.plain);
+      const double want = reference_loss(c.layers, c.images, c.labels, weights.doubles);
       const double n = static_cast<double>(c.labels.size());
       EXPECT_NEAR(net.outcome(c.labels).loss / n, want, 1e-5 * (1 + want));
       double right = 0;
@@ -163,19 +164,19 @@ TEST(DenseNet, Loss_and_scores_are_those_of_the_plain_net) {
   }
 }
 
-TEST(DenseNet, Gradients_of_every_layer_are_what_finite_differences_find) {
+TEST(DenseNet, Gradients_of_every_layer_match_finite_differences) {
   for (const Case& c : cases()) {
     Weights weights(c.layers, 2, 0);
-    std::vector<Doubles> found;
+    std::vector<Doubles> differences;
     for (size_t l = 0; l < c.layers.size(); ++l) {
-      found.emplace_back();
-      for (double& w : weights.plain[l]) {
+      differences.emplace_back();
+      for (double& w : weights.doubles[l]) {
         const double before = w, h = 1e-6;
         w = before + h;
-        const double up = plain_loss(c.layers, c.images, c.labels, weights.plain);
+        const double up = reference_loss(c.layers, c.images, c.labels, weights.doubles);
         w = before - h;
-        const double down = plain_loss(c.layers, c.images, c.labels, weights.plain);
-        found.back().push_back((up - down) / (2 * h));
+        const double down = reference_loss(c.layers, c.images, c.labels, weights.doubles);
+        differences.back().push_back((up - down) / (2 * h));
         w = before;
       }
     }
@@ -187,8 +188,9 @@ TEST(DenseNet, Gradients_of_every_layer_are_what_finite_differences_find) {
         net.forward(places, c.images.size());
         net.backward(places, c.labels);
         for (size_t l = 0; l < c.layers.size(); ++l) {
-          for (size_t i = 0; i < found[l].size(); ++i) {
-            ASSERT_NEAR(net.gradient(l)[i], found[l][i], 2e-5) << "layer " << l << ", value " << i;
+          for (size_t i = 0; i < differences[l].size(); ++i) {
+            ASSERT_NEAR(net.gradient(l)[i], differences[l][i], 2e-5)
+                << "layer " << l << ", value " << i;
           }
         }
       }
@@ -196,29 +198,30 @@ TEST(DenseNet, Gradients_of_every_layer_are_what_finite_differences_find) {
   }
 }
 
-TEST(DenseNet, Full_layers_that_move_at_once_go_as_far_as_their_gradients_say) {
+TEST(DenseNet, An_in_place_update_of_fully_connected_layers_equals_an_SGD_step) {
   for (const Case& c : cases()) {
     constexpr float kRate = 0.5f;
-    Weights moved(c.layers, 3, 7);
-    Weights kept(c.layers, 3, 7);
+    Weights updated(c.layers, 3, 7);
+    Weights original(c.layers, 3, 7);
     const DenseKernels& kernels = *test::all_kernels<DenseKernels>().back();
     DenseNet net(c.layers, kernels, 8), other(c.layers, kernels, 8);
-    std::vector<bool> which;
+    std::vector<bool> was_updated;
     c.put(net.input());
     c.put(other.input());
-    net.forward(moved.places(false), c.images.size());
-    net.backward_in_place(moved.places(false), c.labels, kRate, which);
-    other.forward(kept.places(false), c.images.size());
-    other.backward(kept.places(false), c.labels);
-    ASSERT_EQ(which.size(), c.layers.size());
+    net.forward(updated.places(false), c.images.size());
+    net.backward_in_place(updated.places(false), c.labels, kRate, was_updated);
+    other.forward(original.places(false), c.images.size());
+    other.backward(original.places(false), c.labels);
+    ASSERT_EQ(was_updated.size(), c.layers.size());
     for (size_t l = 0; l < c.layers.size(); ++l) {
-      EXPECT_EQ(which[l], c.layers[l].kind == DenseLayer::Kind::full);
+      EXPECT_EQ(was_updated[l], c.layers[l].kind == DenseLayer::Kind::full);
       for (size_t i = 0; i < c.layers[l].rows(); ++i) {
         for (size_t o = 0; o < c.layers[l].outputs + 7; ++o) {
-          const bool value = o < c.layers[l].outputs;
-          const float g = value ? other.gradient(l)[i * c.layers[l].outputs + o] : 0;
-          ASSERT_NEAR(moved.at[l][i][o], kept.at[l][i][o] - (which[l] ? kRate * g : 0), 1e-6);
-          if (!which[l] && value) {
+          const bool is_weight = o < c.layers[l].outputs;
+          const float g = is_weight ? other.gradient(l)[i * c.layers[l].outputs + o] : 0;
+          ASSERT_NEAR(updated.at[l][i][o], original.at[l][i][o] - (was_updated[l] ? kRate * g : 0),
+                      1e-6);
+          if (!was_updated[l] && is_weight) {
             ASSERT_NEAR(net.gradient(l)[i * c.layers[l].outputs + o], g, 1e-6);
           }
         }
@@ -227,33 +230,34 @@ TEST(DenseNet, Full_layers_that_move_at_once_go_as_far_as_their_gradients_say) {
   }
 }
 
-// What is left of a net after dropout has weights of its own: relu(z) * m is relu(z * m).
-TEST(DenseNet, Dropout_leaves_a_smaller_net_and_its_gradients) {
+// Multiplying a layer's outputs by the dropout mask m is the same as multiplying its weights by m,
+// because relu(z) * m = relu(z * m) for m >= 0.
+TEST(DenseNet, Dropout_gives_the_scores_and_gradients_of_a_net_with_masked_weights) {
   const Case c({4, 4, 1}, {}, {9, 6}, 4, 1);
   const DenseKernels& kernels = *test::all_kernels<DenseKernels>().back();
-  Weights whole(c.layers, 5, 0), left(c.layers, 5, 0);
-  std::vector<std::vector<float>> kept;
+  Weights weights(c.layers, 5, 0), masked_weights(c.layers, 5, 0);
+  std::vector<std::vector<float>> masks;
   for (size_t l = 0; l < c.layers.size(); ++l) {
-    kept.emplace_back(c.layers[l].outputs, 1);
-    if (l < 2) fill().drop(kept[l].data(), kept[l].size(), mix(8, 30, l), 0.4f);
-    for (float* row : left.at[l]) {
-      for (size_t o = 0; o < kept[l].size(); ++o) row[o] *= kept[l][o];
+    masks.emplace_back(c.layers[l].outputs, 1);
+    if (l < 2) fill().drop(masks[l].data(), masks[l].size(), mix(8, 30, l), 0.4f);
+    for (float* row : masked_weights.at[l]) {
+      for (size_t o = 0; o < masks[l].size(); ++o) row[o] *= masks[l][o];
     }
   }
-  EXPECT_EQ(std::count(kept[2].begin(), kept[2].end(), 1), 4);
-  EXPECT_GT(std::count(kept[0].begin(), kept[0].end(), 0), 0);
-  DenseNet net(c.layers, kernels, 8), smaller(c.layers, kernels, 8);
+  EXPECT_EQ(std::count(masks[2].begin(), masks[2].end(), 1), 4);
+  EXPECT_GT(std::count(masks[0].begin(), masks[0].end(), 0), 0);
+  DenseNet net(c.layers, kernels, 8), masked_net(c.layers, kernels, 8);
   c.put(net.input());
-  c.put(smaller.input());
-  net.forward(whole.places(false), 1, {0.4f, 8, 30});
-  smaller.forward(left.places(false), 1);
-  for (size_t o = 0; o < 4; ++o) EXPECT_NEAR(net.scores(0)[o], smaller.scores(0)[o], 1e-5);
-  net.backward(whole.places(false), c.labels);
-  smaller.backward(left.places(false), c.labels);
+  c.put(masked_net.input());
+  net.forward(weights.places(false), 1, {0.4f, 8, 30});
+  masked_net.forward(masked_weights.places(false), 1);
+  for (size_t o = 0; o < 4; ++o) EXPECT_NEAR(net.scores(0)[o], masked_net.scores(0)[o], 1e-5);
+  net.backward(weights.places(false), c.labels);
+  masked_net.backward(masked_weights.places(false), c.labels);
   double squares = 0;
   for (size_t l = 0; l < c.layers.size(); ++l) {
-    for (size_t i = 0; i < c.layers[l].rows() * kept[l].size(); ++i) {
-      const float want = smaller.gradient(l)[i] * kept[l][i % kept[l].size()];
+    for (size_t i = 0; i < c.layers[l].rows() * masks[l].size(); ++i) {
+      const float want = masked_net.gradient(l)[i] * masks[l][i % masks[l].size()];
       ASSERT_NEAR(net.gradient(l)[i], want, 1e-5) << "layer " << l << ", value " << i;
       squares += double{want} * want;
     }
@@ -261,20 +265,20 @@ TEST(DenseNet, Dropout_leaves_a_smaller_net_and_its_gradients) {
   EXPECT_NEAR(net.gradient_length(), std::sqrt(squares), 1e-5);
 }
 
-TEST(DenseNet, A_batch_that_is_not_full_leaves_no_trace_of_the_one_before) {
+TEST(DenseNet, A_partial_batch_is_not_affected_by_the_previous_batch) {
   const Case c({9, 8, 1}, {4, 5}, {6}, 3, 8);
   Weights weights(c.layers, 4, 0);
   const auto places = weights.places(false);
   DenseNet used(c.layers, *test::all_kernels<DenseKernels>().back(), 8),
       fresh(c.layers, *test::all_kernels<DenseKernels>().back(), 8);
-  const auto some = std::span(c.labels).first(3);
+  const auto first_labels = std::span(c.labels).first(3);
   c.put(used.input());
   used.forward(places, 8);
   used.backward(places, c.labels);
   for (DenseNet* net : {&used, &fresh}) {
     c.put(net->input());
     net->forward(places, 3);
-    net->backward(places, some);
+    net->backward(places, first_labels);
   }
   for (size_t l = 0; l < c.layers.size(); ++l) {
     const size_t n = size_t{c.layers[l].rows()} * c.layers[l].outputs;

@@ -20,19 +20,19 @@ std::vector<TableSpec> specs_of(const std::vector<DenseLayer>& layers) {
   return specs;
 }
 
-TEST(DenseRows, Every_row_is_asked_for_when_it_is_not_here) {
+TEST(DenseRows, All_rows_are_prefetched_and_fetched_when_the_tables_are_not_local) {
   const auto layers = dense_layers({1, 3, 1}, {}, {5}, 2);
   LocalTables tables(specs_of(layers), false);
-  LocalParameters here(tables), elsewhere(tables, true);
-  DenseRows direct(layers, here), fetched(layers, elsewhere);
+  LocalParameters local(tables), remote(tables, true);
+  DenseRows direct(layers, local), fetched(layers, remote);
   direct.prefetch(7);
   fetched.prefetch(7);
-  EXPECT_EQ(here.prefetched(), 0u);
-  EXPECT_EQ(elsewhere.prefetched(), 4u + 6);
+  EXPECT_EQ(local.prefetched(), 0u);
+  EXPECT_EQ(remote.prefetched(), 4u + 6);
   EXPECT_TRUE(direct.can_update_in_place());
   EXPECT_FALSE(fetched.can_update_in_place());
   const auto one = direct.fetch(Access::write), other = fetched.fetch(Access::write);
-  EXPECT_EQ(elsewhere.fetched(), 4u + 6);
+  EXPECT_EQ(remote.fetched(), 4u + 6);
   for (size_t l = 0; l < 2; ++l) {
     for (size_t i = 0; i < layers[l].rows(); ++i) {
       EXPECT_EQ(one[l].base + i * one[l].stride, other[l].at[i]);

@@ -11,8 +11,8 @@
 namespace hemiola {
 namespace {
 
-// Images of one row of two pixels, and two classes: the first likes the left pixel, the other one
-// the right pixel.
+// The images have one row of two pixels. The score of class 0 is the normalised left pixel, and
+// that of class 1 is the right one.
 class DenseScores : public ScoresTest {
  protected:
   DenseScores() {
@@ -35,15 +35,16 @@ class DenseScores : public ScoresTest {
 TEST_F(DenseScores, An_image_gets_its_class_and_the_probability) {
   const ScoredFile scored = score_at(images_);
   int classes[3];
-  double shares[3];
-  ASSERT_EQ(std::sscanf(written_.c_str(), "%d\t%lf\n%d\t%lf\n%d\t%lf\n", &classes[0], &shares[0],
-                        &classes[1], &shares[1], &classes[2], &shares[2]),
-            6);
+  double probabilities[3];
+  ASSERT_EQ(
+      std::sscanf(written_.c_str(), "%d\t%lf\n%d\t%lf\n%d\t%lf\n", &classes[0], &probabilities[0],
+                  &classes[1], &probabilities[1], &classes[2], &probabilities[2]),
+      6);
   EXPECT_EQ(classes[0], 0);
   EXPECT_EQ(classes[1], 1);
   EXPECT_EQ(classes[2], 0);
-  EXPECT_NEAR(shares[0], 1 / (1 + std::exp(-2)), 1e-6);
-  EXPECT_NEAR(shares[1], 1 / (1 + std::exp(-1)), 1e-6);
+  EXPECT_NEAR(probabilities[0], 1 / (1 + std::exp(-2)), 1e-6);
+  EXPECT_NEAR(probabilities[1], 1 / (1 + std::exp(-1)), 1e-6);
   ASSERT_EQ(scored.quality.size(), 2U);
   EXPECT_EQ(scored.quality[0].name, "accuracy");
   EXPECT_DOUBLE_EQ(scored.quality[0].value, 2.0 / 3);

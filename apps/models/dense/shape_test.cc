@@ -7,7 +7,7 @@
 namespace hemiola {
 namespace {
 
-TEST(DenseShape, Layers_follow_each_other) {
+TEST(DenseShape, The_input_size_of_each_layer_follows_from_the_previous_layer) {
   const auto layers = dense_layers({28, 28, 1}, {32, 64}, {128}, 10);
   ASSERT_EQ(layers.size(), 4u);
   EXPECT_EQ(layers[0].rows(), 26u);
@@ -20,7 +20,7 @@ TEST(DenseShape, Layers_follow_each_other) {
   EXPECT_FALSE(layers[3].relu);
 }
 
-TEST(DenseShape, An_odd_side_loses_its_last_pixel) {
+TEST(DenseShape, Pooling_drops_the_last_pixel_of_an_odd_side) {
   const auto layers = dense_layers({7, 9, 3}, {4}, {}, 2);
   EXPECT_EQ(layers[0].out().height, 3u);
   EXPECT_EQ(layers[0].out().width, 4u);
@@ -37,7 +37,7 @@ std::string error_of(const DenseImageShape& image, const std::vector<uint32_t>& 
   return "no error";
 }
 
-TEST(DenseShape, Layers_that_cannot_be_are_errors_with_names) {
+TEST(DenseShape, Invalid_layers_are_rejected_with_the_name_of_the_setting) {
   EXPECT_EQ(error_of({4, 4, 1}, {2, 2, 2}, {}),
             "dense: images of 4 x 4 pixels are too small for the 3 layers of model.filters: each "
             "halves them");

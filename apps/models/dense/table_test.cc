@@ -47,14 +47,14 @@ TEST_F(DenseTableTest, Sparse_examples_have_zeros_between_their_values) {
   EXPECT_EQ(inputs(table), (std::vector<float>{1, -1, -1, 1, 1, 1, -1, -1}));
 }
 
-TEST_F(DenseTableTest, A_feature_that_is_hardly_ever_there_does_not_outweigh_the_others) {
+TEST_F(DenseTableTest, The_normalised_value_of_a_very_rare_feature_is_bounded) {
   std::string text = "1 1:1 2:5\n";
   for (int i = 0; i < 5000; ++i) text += std::string(i % 2 ? "1" : "2") + " 2:1\n";
   const DenseTable table = read(text, DataOptions::Kind::libsvm);
   EXPECT_NEAR(inputs(table)[0], 10, 0.1);
 }
 
-TEST_F(DenseTableTest, What_predictions_need_is_read_as_it_was_written) {
+TEST_F(DenseTableTest, Column_descriptions_are_the_same_after_serialising_and_parsing) {
   const DenseTable table = read("a,town,y\n1.5,Bath,no idea\n3.5,York,yes\n2.25,Bath,yes\n");
   const DenseColumns columns(table), again(columns.text());
   EXPECT_EQ(again.classes, (std::vector<std::string>{"no idea", "yes"}));
@@ -63,7 +63,7 @@ TEST_F(DenseTableTest, What_predictions_need_is_read_as_it_was_written) {
   EXPECT_EQ(again.form, table.form);
 }
 
-TEST_F(DenseTableTest, A_net_learns_three_kinds_of_rings) {
+TEST_F(DenseTableTest, A_net_learns_to_separate_three_concentric_rings) {
   Random random(1);
   std::string text = "width,height,kind\n";
   for (int i = 0; i < 3000; ++i) {

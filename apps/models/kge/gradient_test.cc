@@ -26,12 +26,12 @@ Number at(const Row& row, size_t i) { return {row[i], row[row.size() / 2 + i]}; 
 double score_of(const KgeOptions& o, const Row& h, const Row& r, const Row& t) {
   double sum = 0;
   for (size_t i = 0; i < o.dim; ++i) {
-    const auto apart = [&](double x) { return o.norm == 1 ? std::abs(x) : x * x; };
+    const auto distance_term = [&](double x) { return o.norm == 1 ? std::abs(x) : x * x; };
     if (o.scorer == KgeScorer::complex) sum += (at(h, i) * at(r, i) * std::conj(at(t, i))).real();
     if (o.scorer == KgeScorer::distmult) sum += h[i] * r[i] * t[i];
-    if (o.scorer == KgeScorer::transe) sum -= apart(h[i] + r[i] - t[i]);
+    if (o.scorer == KgeScorer::transe) sum -= distance_term(h[i] + r[i] - t[i]);
     if (o.scorer == KgeScorer::rotate) {
-      sum -= apart(std::abs(at(h, i) * std::polar(1.0, r[i]) - at(t, i)));
+      sum -= distance_term(std::abs(at(h, i) * std::polar(1.0, r[i]) - at(t, i)));
     }
     for (size_t j = 0; o.scorer == KgeScorer::rescal && j < o.dim; ++j) {
       sum += h[i] * r[i * o.dim + j] * t[j];
@@ -48,7 +48,8 @@ double score_of(const KgeOptions& o, KgeSide side, const Row& h, const Row& r, c
 
 double softplus(double x) { return std::log1p(std::exp(x)); }
 
-// `weights`: for self_adversarial; computed if empty, and constant while the rows change.
+// `weights` are the weights of the negatives in the loss self_adversarial. They are computed if the
+// vector is empty and reused afterwards, so that finite differences treat them as constants.
 double loss_of(const KgeOptions& o, double positive, const Row& negatives, size_t n, Row& weights) {
   double sum = 0;
   if (o.loss == KgeLoss::softmax) {
@@ -106,7 +107,8 @@ struct Case {
     return sum;
   }
 
-  // The loss with the present rows, with or without `penalties`, which train() does not return.
+  // The loss for the current rows. `penalties` adds the regularisation terms, which are not part of
+  // the loss that train() returns.
   double objective(bool penalties) {
     double sum = 0;
     for (size_t i = 0; i < triples.size(); ++i) {
@@ -114,24 +116,25 @@ struct Case {
       for (const KgeSide side : kKgeSides) {
         const size_t s = side == KgeSide::tail ? 0 : 1;
         const uint32_t answer = side == KgeSide::tail ? t : h;
-        std::span<const Key> asked = negatives;
+        std::span<const Key> candidates = negatives;
         if (options.sharing == KgeSharing::own) {
-          asked = asked.subspan((2 * i + s) * options.negatives, options.negatives);
+          candidates = candidates.subspan((2 * i + s) * options.negatives, options.negatives);
         }
         const Row& relation = rows[1][shape.relation_row(side, r)];
-        const auto with = [&](uint32_t e) {
+        const auto score_with = [&](uint32_t e) {
           return side == KgeSide::tail ? score_of(options, side, rows[0][h], relation, rows[0][e])
                                        : score_of(options, side, rows[0][e], relation, rows[0][t]);
         };
         Row scores;
         const uint32_t from = side == KgeSide::tail ? h : t;
         bool counted = from == answer;
-        for (const Key key : asked) {
-          if (key.value != answer) scores.push_back(with(key.value));
+        for (const Key key : candidates) {
+          if (key.value != answer) scores.push_back(score_with(key.value));
           counted = counted || key.value == from;
         }
-        if (!counted) scores.push_back(with(from));
-        sum += loss_of(options, with(answer), scores, asked.size() + 1, weights[2 * i + s]);
+        if (!counted) scores.push_back(score_with(from));
+        sum +=
+            loss_of(options, score_with(answer), scores, candidates.size() + 1, weights[2 * i + s]);
         if (penalties && options.scorer != KgeScorer::rotate && (s == 0 || options.reciprocal)) {
           sum += penalty(relation, shape.complex);
         }
@@ -142,7 +145,7 @@ struct Case {
   }
 };
 
-// Trains with rate 1 and no state, so that each row changes by minus its gradient.
+// Takes one SGD step with learning rate 1, so that each row changes by minus its gradient.
 void expect_gradients(Case& c, const KgeKernels& kernels) {
   c.options.optimizer = Optimizer::sgd;
   const uint32_t counts[] = {kEntities, c.shape.relation_rows()};
@@ -177,7 +180,7 @@ void expect_gradients(Case& c, const KgeKernels& kernels) {
         x = before - h;
         const double want = (up - c.objective(true)) / (2 * h);
         x = before;
-        // Some kernels compute square roots with 11 bits.
+        // Some kernels compute square roots with only 11 bits of precision.
         ASSERT_NEAR(before - row(t, k)[i], want, 2e-3 * (1 + std::abs(want)))
             << "table " << t << " row " << k << " value " << i;
       }
@@ -211,7 +214,7 @@ void for_all_kinds(const std::function<void(KgeOptions)>& use) {
   }
 }
 
-TEST(KgeGradient, Shared_negatives_pull_as_finite_differences_say) {
+TEST(KgeGradient, Gradients_with_shared_negatives_match_finite_differences) {
   for (const KgeKernels* kernels : test::all_kernels<KgeKernels>()) {
     for_all_kinds([&](KgeOptions o) {
       o.negatives = 4;
@@ -222,7 +225,7 @@ TEST(KgeGradient, Shared_negatives_pull_as_finite_differences_say) {
   }
 }
 
-TEST(KgeGradient, Own_negatives_pull_as_finite_differences_say) {
+TEST(KgeGradient, Gradients_with_negatives_for_each_triple_match_finite_differences) {
   for (const KgeKernels* kernels : test::all_kernels<KgeKernels>()) {
     for_all_kinds([&](KgeOptions o) {
       o.negatives = 3;
@@ -233,7 +236,7 @@ TEST(KgeGradient, Own_negatives_pull_as_finite_differences_say) {
   }
 }
 
-TEST(KgeGradient, Penalties_count_for_each_triple_that_a_row_stands_in) {
+TEST(KgeGradient, A_row_is_penalised_once_for_each_triple_in_which_it_occurs) {
   for (const KgeSharing sharing : {KgeSharing::shared, KgeSharing::own}) {
     for_all_kinds([&](KgeOptions o) {
       o.negatives = 2;
@@ -247,7 +250,7 @@ TEST(KgeGradient, Penalties_count_for_each_triple_that_a_row_stands_in) {
   }
 }
 
-TEST(KgeGradient, A_batch_longer_than_a_chunk_is_the_sum_of_its_triples) {
+TEST(KgeGradient, Gradients_of_a_batch_longer_than_a_chunk_match_finite_differences) {
   std::vector<KgeTriple> triples;
   Random random(3);
   for (int i = 0; i < 130; ++i) {

@@ -20,10 +20,10 @@ Floats floats(size_t n, uint64_t seed, double low = -1, double high = 1) {
   return x;
 }
 
-void expect_near(const Floats& got, const Floats& want, double share) {
+void expect_near(const Floats& got, const Floats& want, double tolerance) {
   ASSERT_EQ(got.size(), want.size());
   for (size_t i = 0; i < got.size(); ++i) {
-    ASSERT_NEAR(got[i], want[i], share * (1 + std::abs(want[i]))) << "at " << i;
+    ASSERT_NEAR(got[i], want[i], tolerance * (1 + std::abs(want[i]))) << "at " << i;
   }
 }
 
@@ -56,7 +56,7 @@ Floats products(const KgeKernels& kernels, size_t m, size_t k, size_t n, bool ad
   return out;
 }
 
-TEST_P(KgeKernelsTest, Products_of_matrices_are_those_of_the_plain_twin) {
+TEST_P(KgeKernelsTest, Matrix_products_match_the_reference) {
   for (const size_t m : {1, 3, 6, 12, 23}) {
     for (const size_t k : {1, 7, 64, 1030}) {
       for (const size_t n : {1, 5, 32, 33, 70}) {
@@ -85,7 +85,7 @@ Floats distances(const KgeKernels& kernels, KgeMatch match, const Floats& q, siz
   return out;
 }
 
-TEST_P(KgeKernelsTest, Distances_are_those_of_the_plain_twin) {
+TEST_P(KgeKernelsTest, Distances_match_the_reference) {
   for (const KgeMatch match : {KgeMatch::l1, KgeMatch::moduli}) {
     for (const size_t m : {1, 4, 13}) {
       for (const size_t n : {1, 33, 64}) {
@@ -97,7 +97,7 @@ TEST_P(KgeKernelsTest, Distances_are_those_of_the_plain_twin) {
   }
 }
 
-TEST_P(KgeKernelsTest, A_score_is_the_same_to_the_last_bit_wherever_question_and_answer_stand) {
+TEST_P(KgeKernelsTest, A_score_is_bitwise_identical_at_any_position_in_the_batch) {
   const size_t m = 17, k = 40, n = 71;
   const Floats q = floats(m * k, 5), e = floats(n * k, 6);
   for (const KgeMatch match : {KgeMatch::dot, KgeMatch::l1, KgeMatch::moduli}) {
@@ -112,25 +112,25 @@ TEST_P(KgeKernelsTest, A_score_is_the_same_to_the_last_bit_wherever_question_and
   }
 }
 
-TEST_P(KgeKernelsTest, Gradients_of_distances_are_those_of_the_plain_twin) {
+TEST_P(KgeKernelsTest, Gradients_of_distances_match_the_reference) {
   for (const KgeMatch match : {KgeMatch::l1, KgeMatch::moduli}) {
     for (const size_t k : {2, 10, 48, 70}) {
       const size_t m = 6, n = 9;
       const Floats q = floats(m * k, 7), e = floats(n * k, 8), w = floats(m * n, 9);
       Floats dq[2], de[2];
-      for (const int way : {0, 1}) {
-        dq[way] = floats(m * k, 10), de[way] = floats(n * k, 11);
-        (way == 0 ? fast() : KgeKernels::plain)
+      for (const int variant : {0, 1}) {
+        dq[variant] = floats(m * k, 10), de[variant] = floats(n * k, 11);
+        (variant == 0 ? fast() : KgeKernels::plain)
             .distance_gradients(match, q.data(), k, m, k, e.data(), k, n, w.data(), n,
-                                dq[way].data(), de[way].data());
+                                dq[variant].data(), de[variant].data());
       }
-      expect_near(dq[0], dq[1], 2e-3);  // some square roots have only 11 bits
+      expect_near(dq[0], dq[1], 2e-3);  // some square roots have only 11 bits of precision
       expect_near(de[0], de[1], 2e-3);
     }
   }
 }
 
-TEST_P(KgeKernelsTest, One_question_meets_its_answers_as_in_the_plain_twin) {
+TEST_P(KgeKernelsTest, Scores_and_gradients_for_a_single_question_match_the_reference) {
   for (const KgeMatch match : kMatches) {
     for (const size_t k : {2, 6, 16, 34, 100, 256}) {
       SCOPED_TRACE(testing::Message() << static_cast<int>(match) << " of " << k);
@@ -138,12 +138,12 @@ TEST_P(KgeKernelsTest, One_question_meets_its_answers_as_in_the_plain_twin) {
       const Floats q = floats(k, 12), e = floats(n * k, 13);
       const RowPlaces rows{nullptr, const_cast<float*>(e.data()), k};
       Floats scores[2] = {Floats(n), Floats(n)}, dq[2], de[2];
-      for (const int way : {1, 0}) {
-        const KgeKernels& kernels = way == 0 ? fast() : KgeKernels::plain;
-        kernels.match(match, q.data(), rows, n, k, scores[way].data());
-        dq[way] = floats(k, 14), de[way] = floats(k, 15);
-        kernels.match_gradient(match, q.data(), e.data(), k, scores[1][0], 0.7f, dq[way].data(),
-                               de[way].data());
+      for (const int variant : {1, 0}) {
+        const KgeKernels& kernels = variant == 0 ? fast() : KgeKernels::plain;
+        kernels.match(match, q.data(), rows, n, k, scores[variant].data());
+        dq[variant] = floats(k, 14), de[variant] = floats(k, 15);
+        kernels.match_gradient(match, q.data(), e.data(), k, scores[1][0], 0.7f, dq[variant].data(),
+                               de[variant].data());
       }
       expect_near(scores[0], scores[1], 1e-5);
       expect_near(dq[0], dq[1], 1e-5);
@@ -168,7 +168,7 @@ TEST_P(KgeKernelsTest, One_question_meets_its_answers_as_in_the_plain_twin) {
   }
 }
 
-TEST_P(KgeKernelsTest, Losses_and_their_gradients_are_those_of_the_plain_twin) {
+TEST_P(KgeKernelsTest, Losses_and_their_gradients_match_the_reference) {
   using Loss = float (*KgeKernels::*)(float*, size_t, float*, const KgeLossStep&);
   for (const Loss loss :
        {&KgeKernels::softmax, &KgeKernels::logistic, &KgeKernels::self_adversarial}) {
@@ -193,7 +193,7 @@ TEST_P(KgeKernelsTest, Losses_and_their_gradients_are_those_of_the_plain_twin) {
   }
 }
 
-TEST_P(KgeKernelsTest, Products_of_rows_are_those_of_the_plain_twin) {
+TEST_P(KgeKernelsTest, Elementwise_products_cosines_and_sines_match_the_reference) {
   for (const size_t n : {1, 4, 13, 16, 100}) {
     const Floats a = floats(2 * n, 17), b = floats(2 * n, 18);
     for (const bool conjugate : {false, true}) {
@@ -215,23 +215,24 @@ TEST_P(KgeKernelsTest, Products_of_rows_are_those_of_the_plain_twin) {
   }
 }
 
-TEST_P(KgeKernelsTest, A_step_down_is_that_of_the_plain_twin) {
+TEST_P(KgeKernelsTest, Optimiser_updates_match_the_reference) {
   for (const size_t n : {2, 14, 16, 50, 256}) {
-    for (int way = 0; way < 16; ++way) {
+    for (int variant = 0; variant < 16; ++variant) {
       KgeUpdate step;
       step.values = n;
-      step.adagrad = way & 1, step.by_row = way & 2, step.complex = way & 4;
+      step.adagrad = variant & 1, step.by_row = variant & 2, step.complex = variant & 4;
       step.rate = 0.3f;
-      if (way & 8) step.l2 = 0.2f, step.n3 = 0.1f;
-      Floats row = floats(2 * n, 21, 0.1, 1), same = row, g = floats(n, 22), g_same = g;
+      if (variant & 8) step.l2 = 0.2f, step.n3 = 0.1f;
+      Floats row = floats(2 * n, 21, 0.1, 1), reference_row = row, g = floats(n, 22),
+             reference_g = g;
       fast().update(row.data(), g.data(), step);
-      KgeKernels::plain.update(same.data(), g_same.data(), step);
-      expect_near(row, same, 1e-5);
+      KgeKernels::plain.update(reference_row.data(), reference_g.data(), step);
+      expect_near(row, reference_row, 1e-5);
     }
   }
 }
 
-TEST_P(KgeKernelsTest, A_row_that_nothing_pulls_at_stays_where_it_is) {
+TEST_P(KgeKernelsTest, A_zero_gradient_leaves_a_row_unchanged_under_AdaGrad) {
   Floats row(64), g(32);
   for (size_t i = 0; i < 32; ++i) row[i] = 0.5f;
   const Floats before = row;
@@ -244,7 +245,7 @@ TEST_P(KgeKernelsTest, A_row_that_nothing_pulls_at_stays_where_it_is) {
   EXPECT_EQ(row, before);
 }
 
-TEST_P(KgeKernelsTest, Scores_above_and_equal_are_counted) {
+TEST_P(KgeKernelsTest, Scores_above_and_equal_to_a_given_score_are_counted) {
   for (const size_t n : {1, 15, 64, 1001}) {
     Floats scores = floats(n, 23);
     for (size_t j = 0; j < n; j += 3) scores[j] = scores[0];

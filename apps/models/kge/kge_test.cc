@@ -29,8 +29,9 @@ struct PlantedGraph {
   KgeData data() const { return {train.spans(), valid.spans(), test.spans(), entities, relations}; }
 };
 
-// 100 things of five kinds. Each of four relations leads from a thing to an entity that depends on
-// its kind, so one fact about a thing implies the other three. A tenth of the facts is for testing.
+// There are 100 head entities of five kinds. Each of four relations leads from a head to a tail
+// that depends only on the head's kind, so one triple of a head implies its other three. About a
+// tenth of the triples is for validation, and another tenth for testing.
 PlantedGraph planted() {
   PlantedGraph graph;
   graph.entities = 120, graph.relations = 4;
@@ -45,7 +46,7 @@ PlantedGraph planted() {
   return graph;
 }
 
-KgeOptions small(KgeScorer scorer) {
+KgeOptions small_kge_options(KgeScorer scorer) {
   KgeOptions options;
   options.scorer = scorer;
   options.dim = 16;
@@ -65,7 +66,7 @@ void train(const KgeTask& task, Parameters& params, uint32_t epochs) {
   }
 }
 
-std::map<std::string, double> measure(const KgeTask& task, Parameters& params) {
+std::map<std::string, double> evaluate_metrics(const KgeTask& task, Parameters& params) {
   std::vector<double> sums(task.metric_sums());
   for (uint32_t p = 0; p < task.evaluation_parts(); ++p) task.evaluate(p, params, sums);
   std::map<std::string, double> found;
@@ -79,9 +80,9 @@ double mrr_after(const PlantedGraph& graph, const KgeOptions& options, uint32_t 
   const auto samplers = task.samplers();
   LocalTables rows(tables, false);
   LocalParameters params(rows, samplers, 5);
-  EXPECT_LT(measure(task, params)["mrr"], 0.2);
+  EXPECT_LT(evaluate_metrics(task, params)["mrr"], 0.2);
   train(task, params, epochs);
-  return measure(task, params)["mrr"];
+  return evaluate_metrics(task, params)["mrr"];
 }
 
 TEST(Kge, Each_scorer_finds_the_facts_that_a_planted_graph_implies) {
@@ -90,7 +91,7 @@ TEST(Kge, Each_scorer_finds_the_facts_that_a_planted_graph_implies) {
     for (const KgeScorer scorer : {KgeScorer::complex, KgeScorer::distmult, KgeScorer::rescal,
                                    KgeScorer::transe, KgeScorer::rotate}) {
       for (const uint32_t norm : {1U, 2U}) {
-        KgeOptions options = small(scorer);
+        KgeOptions options = small_kge_options(scorer);
         options.norm = norm, options.sharing = sharing;
         if (norm == 2 && scorer != KgeScorer::transe && scorer != KgeScorer::rotate) continue;
         const double mrr = mrr_after(graph, options, 60);
@@ -104,14 +105,14 @@ TEST(Kge, Each_scorer_finds_the_facts_that_a_planted_graph_implies) {
 TEST(Kge, Each_loss_learns_with_each_optimiser) {
   const PlantedGraph graph = planted();
   for (const KgeLoss loss : {KgeLoss::softmax, KgeLoss::logistic, KgeLoss::self_adversarial}) {
-    for (const int way : {0, 1, 2, 3}) {
-      KgeOptions options = small(KgeScorer::rotate);
+    for (const int variant : {0, 1, 2, 3}) {
+      KgeOptions options = small_kge_options(KgeScorer::rotate);
       options.loss = loss, options.margin = 4;
-      options.state = way == 1 ? KgeState::row : KgeState::value;
-      if (way == 2) options.optimizer = Optimizer::sgd, options.rate = 0.05f;
-      if (way == 3) options.negatives = 0, options.reciprocal = true;
+      options.state = variant == 1 ? KgeState::row : KgeState::value;
+      if (variant == 2) options.optimizer = Optimizer::sgd, options.rate = 0.05f;
+      if (variant == 3) options.negatives = 0, options.reciprocal = true;
       EXPECT_GT(mrr_after(graph, options, 100), 0.4)
-          << "loss " << static_cast<int>(loss) << " way " << way;
+          << "loss " << static_cast<int>(loss) << " variant " << variant;
     }
   }
 }
@@ -142,14 +143,14 @@ std::vector<float> two_workers(const KgeTask& task, bool by_pointer) {
   return all;
 }
 
-TEST(Kge, Rows_reached_by_pointer_end_with_the_same_bits_as_rows_reached_directly) {
+TEST(Kge, Access_by_pointer_gives_bitwise_the_same_rows_as_direct_access) {
   PlantedGraph graph = planted();
   for (Set* set : {&graph.train}) {
     set->head.resize(300, 3), set->relation.resize(300, 1), set->tail.resize(300, 5);
   }
   for (const KgeSharing sharing : {KgeSharing::shared, KgeSharing::own}) {
     for (const KgeScorer scorer : {KgeScorer::complex, KgeScorer::transe, KgeScorer::rotate}) {
-      KgeOptions options = small(scorer);
+      KgeOptions options = small_kge_options(scorer);
       options.sharing = sharing, options.batch = 16, options.dropout = 0.2f, options.n3 = 0.01f;
       options.norm = scorer == KgeScorer::transe ? 2 : 1;
       const KgeTask task(graph.data(), options);
@@ -162,7 +163,7 @@ TEST(Kge, Threads_on_the_same_rows_learn_with_latches_and_without) {
   const PlantedGraph graph = planted();
   for (const bool latched : {false, true}) {
     for (const KgeSharing sharing : {KgeSharing::shared, KgeSharing::own}) {
-      KgeOptions options = small(KgeScorer::complex);
+      KgeOptions options = small_kge_options(KgeScorer::complex);
       options.sharing = sharing, options.batch = 8, options.block = 4;
       const KgeTask task(graph.data(), options);
       const auto specs = task.tables();
@@ -179,7 +180,7 @@ TEST(Kge, Threads_on_the_same_rows_learn_with_latches_and_without) {
       work(0);
       other.join();
       LocalParameters params(tables, samplers, 3);
-      EXPECT_GT(measure(task, params)["mrr"], 0.6);
+      EXPECT_GT(evaluate_metrics(task, params)["mrr"], 0.6);
     }
   }
 }
@@ -187,7 +188,7 @@ TEST(Kge, Threads_on_the_same_rows_learn_with_latches_and_without) {
 TEST(Kge, Blocks_hold_all_triples_whatever_their_size) {
   const PlantedGraph graph = planted();
   for (const uint32_t batch : {1U, 7U, 1'000U}) {
-    KgeOptions options = small(KgeScorer::complex);
+    KgeOptions options = small_kge_options(KgeScorer::complex);
     options.batch = batch;
     const KgeTask task(graph.data(), options);
     uint64_t examples = 0;
@@ -196,30 +197,30 @@ TEST(Kge, Blocks_hold_all_triples_whatever_their_size) {
   }
 }
 
-TEST(Kge, Metrics_are_of_the_sets_that_were_asked_for) {
+TEST(Kge, Metrics_are_reported_for_exactly_the_requested_sets) {
   const PlantedGraph graph = planted();
-  for (const int way : {0, 1, 2, 3}) {
-    KgeOptions options = small(KgeScorer::distmult);
-    options.evaluate_test = way & 1, options.evaluate_valid = way & 2;
+  for (const int variant : {0, 1, 2, 3}) {
+    KgeOptions options = small_kge_options(KgeScorer::distmult);
+    options.evaluate_test = variant & 1, options.evaluate_valid = variant & 2;
     const KgeTask task(graph.data(), options);
     const auto specs = task.tables();
     LocalTables tables(specs, false);
     LocalParameters params(tables);
-    const auto found = measure(task, params);
-    EXPECT_EQ(found.size(), (way & 1 ? 4 : 0) + (way & 2 ? 4 : 0));
+    const auto found = evaluate_metrics(task, params);
+    EXPECT_EQ(found.size(), (variant & 1 ? 4 : 0) + (variant & 2 ? 4 : 0));
     for (const char* name : {"mrr", "hits1", "hits3", "hits10"}) {
-      EXPECT_EQ(found.contains(name), (way & 1) != 0);
-      EXPECT_EQ(found.contains(std::string("valid_") + name), (way & 2) != 0);
+      EXPECT_EQ(found.contains(name), (variant & 1) != 0);
+      EXPECT_EQ(found.contains(std::string("valid_") + name), (variant & 2) != 0);
     }
-    for (const char* before : {"", "valid_"}) {
-      if (!found.contains(std::string(before) + "mrr")) continue;
-      EXPECT_LE(found.at(std::string(before) + "hits1"), found.at(std::string(before) + "mrr"));
-      EXPECT_LE(found.at(std::string(before) + "hits1"), found.at(std::string(before) + "hits10"));
+    for (const char* prefix : {"", "valid_"}) {
+      if (!found.contains(std::string(prefix) + "mrr")) continue;
+      EXPECT_LE(found.at(std::string(prefix) + "hits1"), found.at(std::string(prefix) + "mrr"));
+      EXPECT_LE(found.at(std::string(prefix) + "hits1"), found.at(std::string(prefix) + "hits10"));
     }
   }
 }
 
-std::string what_of(auto&& run) {
+std::string thrown_message(auto&& run) {
   try {
     run();
   } catch (const Error& error) {
@@ -228,25 +229,25 @@ std::string what_of(auto&& run) {
   return "nothing was thrown";
 }
 
-TEST(Kge, A_rate_that_makes_training_diverge_is_named) {
+TEST(Kge, Divergence_is_reported_with_the_learning_rate) {
   const PlantedGraph graph = planted();
-  KgeOptions options = small(KgeScorer::complex);
+  KgeOptions options = small_kge_options(KgeScorer::complex);
   options.optimizer = Optimizer::sgd;
   options.rate = 1'000;
-  const std::string what = what_of([&] { mrr_after(graph, options, 20); });
-  EXPECT_NE(what.find("lower train.learning_rate (it is 1000"), std::string::npos) << what;
+  const std::string message = thrown_message([&] { mrr_after(graph, options, 20); });
+  EXPECT_NE(message.find("lower train.learning_rate (it is 1000"), std::string::npos) << message;
 }
 
-TEST(Kge, Data_and_settings_that_cannot_be_are_errors_with_names) {
+TEST(Kge, Invalid_data_and_settings_are_rejected_with_the_cause) {
   const auto make = [&](auto change) {
     PlantedGraph graph = planted();
-    KgeOptions options = small(KgeScorer::complex);
+    KgeOptions options = small_kge_options(KgeScorer::complex);
     change(graph, options);
-    return what_of([&] { KgeTask(graph.data(), options); });
+    return thrown_message([&] { KgeTask(graph.data(), options); });
   };
   const auto expect = [&](const char* part, auto change) {
-    const std::string what = make(change);
-    EXPECT_NE(what.find(part), std::string::npos) << what;
+    const std::string message = make(change);
+    EXPECT_NE(message.find(part), std::string::npos) << message;
   };
   expect("tail 120 of the test set is out of range: there are 120",
          [](PlantedGraph& g, KgeOptions&) { g.test.tail[2] = 120; });

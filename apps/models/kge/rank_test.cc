@@ -27,7 +27,7 @@ struct Facts {
   }
 };
 
-Facts some(size_t n, uint32_t entities, uint32_t relations, uint64_t seed) {
+Facts random_facts(size_t n, uint32_t entities, uint32_t relations, uint64_t seed) {
   Random random(seed);
   Facts set;
   for (size_t i = 0; i < n; ++i) {
@@ -52,10 +52,12 @@ TEST(KgeFilter, Holds_each_known_answer_of_all_three_sets_once) {
   };
   EXPECT_EQ(list(KgeSide::tail, {0, 0, 4}), (std::vector<uint32_t>{1, 2, 3, 4}));
   EXPECT_EQ(list(KgeSide::head, {0, 0, 4}), (std::vector<uint32_t>{0}));
-  EXPECT_TRUE(list(KgeSide::tail, {4, 1, 4}).empty()) << "nobody asked";
+  EXPECT_TRUE(list(KgeSide::tail, {4, 1, 4}).empty())
+      << "the filter was not built for this question";
 }
 
-// Few levels give many ties, and sums without rounding; 0: any values.
+// Fills the tables with random values. If `levels` is positive, they are drawn from that many
+// multiples of 0.5, which gives many ties and sums without rounding errors.
 LocalTables tables_of(const KgeShape& shape, uint64_t seed, uint64_t levels) {
   std::vector<TableSpec> specs;
   specs.push_back({"entities", shape.entities, static_cast<uint32_t>(shape.values), 0, {}});
@@ -74,9 +76,9 @@ LocalTables tables_of(const KgeShape& shape, uint64_t seed, uint64_t levels) {
   return tables;
 }
 
-// By definition: other known answers do not count, equal ones count half.
-double plain_rank(const std::vector<float>& scores, uint32_t answer,
-                  const std::set<uint32_t>& known) {
+// Computes the rank from its definition: known answers are skipped, and a tie counts as a half.
+double reference_rank(const std::vector<float>& scores, uint32_t answer,
+                      const std::set<uint32_t>& known) {
   double rank = 1;
   for (uint32_t e = 0; e < scores.size(); ++e) {
     if (known.contains(e)) continue;
@@ -85,7 +87,7 @@ double plain_rank(const std::vector<float>& scores, uint32_t answer,
   return rank;
 }
 
-TEST(KgeRanking, Ranks_are_those_of_a_search_through_all_entities_with_ties_at_their_mean) {
+TEST(KgeRanking, Ranks_match_an_exhaustive_search_in_which_ties_get_their_mean_rank) {
   for (const KgeScorer scorer : {KgeScorer::complex, KgeScorer::distmult, KgeScorer::rescal,
                                  KgeScorer::transe, KgeScorer::rotate}) {
     for (const uint32_t norm : {1U, 2U}) {
@@ -94,7 +96,8 @@ TEST(KgeRanking, Ranks_are_those_of_a_search_through_all_entities_with_ties_at_t
         options.scorer = scorer, options.norm = norm, options.dim = 3;
         options.reciprocal = by_pointer;
         const uint32_t entities = 4'500;  // more than are scored at once
-        const Facts train = some(3'000, entities, 2, 1), test = some(60, entities, 2, 2);
+        const Facts train = random_facts(3'000, entities, 2, 1),
+                    test = random_facts(60, entities, 2, 2);
         const KgeData data{train.spans(), {}, test.spans(), entities, 2};
         const KgeShape shape(options, entities, 2);
         const bool exact = scorer != KgeScorer::rotate;  // its cosines are rounded
@@ -128,7 +131,7 @@ TEST(KgeRanking, Ranks_are_those_of_a_search_through_all_entities_with_ties_at_t
               if (side == KgeSide::head && o.tail == from) known.insert(o.head);
             }
           }
-          ASSERT_NEAR(ranks[i], plain_rank(scores, answer, known), exact ? 0 : 2) << i;
+          ASSERT_NEAR(ranks[i], reference_rank(scores, answer, known), exact ? 0 : 2) << i;
         }
       }
     }
@@ -141,7 +144,7 @@ TEST(KgeRanking, Entities_that_are_all_alike_share_the_middle_rank) {
       KgeOptions options;
       options.scorer = scorer, options.norm = norm, options.dim = 37;
       const uint32_t entities = 2'101;
-      const Facts test = some(50, entities, 1, 4);
+      const Facts test = random_facts(50, entities, 1, 4);
       const KgeData data{test.spans(), {}, test.spans(), entities, 1};
       const KgeShape shape(options, entities, 1);
       LocalTables tables = tables_of(shape, 5, 3);
@@ -167,10 +170,10 @@ TEST(KgeRanking, Entities_that_are_all_alike_share_the_middle_rank) {
   }
 }
 
-TEST(KgeRanking, A_score_that_is_no_number_is_ranked_last) {
+TEST(KgeRanking, A_NaN_score_is_ranked_last) {
   KgeOptions options;
   options.dim = 4;
-  const Facts test = some(3, 40, 1, 7);
+  const Facts test = random_facts(3, 40, 1, 7);
   const KgeData data{test.spans(), {}, test.spans(), 40, 1};
   const KgeShape shape(options, 40, 1);
   LocalTables tables = tables_of(shape, 8, 3);

@@ -9,7 +9,7 @@
 namespace hemiola {
 namespace {
 
-TEST(FeatureBlocks, Twins_share_a_block_and_features_with_only_the_same_mean_do_not) {
+TEST(FeatureBlocks, Correlated_features_share_a_block_but_a_common_mean_is_not_a_correlation) {
   const auto columns = test::columns_of(test::shaped_examples(600, 3000, [](auto& x, Random&) {
     double label = 0;
     for (int j = 0; j < 10; ++j) {

@@ -7,7 +7,7 @@
 namespace hemiola {
 namespace {
 
-TEST(FeatureColumns, Empty_sparse_and_dense_ones_have_what_the_rows_have) {
+TEST(FeatureColumns, Empty_sparse_and_dense_columns_have_the_same_values_as_the_rows) {
   std::vector<std::vector<float>> rows;
   const auto set = test::shaped_examples(37, 1200, [&](auto& x, Random& random) {
     for (int j = 0; j < 1200; ++j) x[j] = random.chance(j % 5 / 4.0) ? x[j] : 0;
@@ -28,7 +28,7 @@ TEST(FeatureColumns, Empty_sparse_and_dense_ones_have_what_the_rows_have) {
   }
 }
 
-TEST(FeatureColumns, A_constant_has_no_variance_and_one_far_from_0_keeps_its_own) {
+TEST(FeatureColumns, The_variance_is_0_for_a_constant_and_accurate_for_values_far_from_0) {
   float sign = 1;
   const auto columns = test::columns_of(test::shaped_examples(1000, 2, [&](auto& x, Random&) {
     x = {0.1F, 1e7F + (sign = -sign)};

@@ -8,7 +8,8 @@
 namespace hemiola {
 namespace {
 
-// Three uncorrelated features of 10 - 1 or 10 + 1, and a constant: the solution has a closed form.
+// The eight corners of a cube: three uncorrelated features that are 9 or 11, and a constant fourth
+// one. For such data the solution has a closed form.
 NamedExamples corners() {
   NamedExamples data;
   int corner = 0;
@@ -20,7 +21,7 @@ NamedExamples corners() {
   return data;
 }
 
-TEST(Lasso, Finds_the_closed_form_whatever_happened_to_the_table) {
+TEST(Lasso, The_closed_form_solution_is_found_again_after_any_row_is_overwritten) {
   const NamedExamples data = corners();
   const LassoTask task(data, test::columns_of(data.train), {.l1 = 0.5, .l2 = 1, .epochs = 1});
   LocalTables tables(task.tables(), false);
@@ -41,7 +42,7 @@ TEST(Lasso, Finds_the_closed_form_whatever_happened_to_the_table) {
   }
 }
 
-TEST(Lasso, The_penalty_falls_to_the_one_that_was_set_within_half_of_the_run) {
+TEST(Lasso, The_L1_penalty_falls_to_its_final_value_within_the_first_half_of_the_run) {
   const NamedExamples data = corners();
   const LassoTask task(data, test::columns_of(data.train), {.epochs = 4});
   EXPECT_DOUBLE_EQ(task.l1_for_none(), 3);

@@ -9,7 +9,8 @@
 namespace hemiola {
 namespace {
 
-// Polya's urn: draws by shares that were drawn from this Dirichlet distribution.
+// Samples from a Polya urn. This is equivalent to drawing proportions from the Dirichlet
+// distribution with the parameters `balls`, and then sampling with those proportions.
 std::vector<uint16_t> from_urn(std::vector<double> balls, size_t draws, Random& random) {
   std::vector<uint16_t> drawn(draws);
   for (uint16_t& k : drawn) {
@@ -20,14 +21,14 @@ std::vector<uint16_t> from_urn(std::vector<double> balls, size_t draws, Random& 
   return drawn;
 }
 
-TEST(LdaPriors, Reciprocals_are_their_sum) {
+TEST(LdaPriors, Reciprocals_equals_the_explicit_sum) {
   for (const double x : {1e-4, 0.7, 9.0, 500.0}) {
     double sum = 0;
     for (int n = 0; n < 300; sum += 1 / (x + n++)) ASSERT_NEAR(reciprocals(x, n), sum, 1e-5);
   }
 }
 
-TEST(LdaPriors, Those_that_made_the_counts_are_found) {
+TEST(LdaPriors, The_priors_that_generated_the_counts_are_recovered) {
   constexpr uint32_t kWords = 1000;
   Random random(1);
   std::vector<std::vector<uint16_t>> documents(1000);
@@ -47,7 +48,7 @@ TEST(LdaPriors, Those_that_made_the_counts_are_found) {
   EXPECT_EQ(better_priors(priors, LdaEvidence(priors).sums(), totals, kWords).alpha, priors.alpha);
   for (int step = 0; step < 60; ++step) {
     LdaEvidence evidence(priors);
-    for (int again = 0; again <= step % 2; ++again) {
+    for (int repeat = 0; repeat <= step % 2; ++repeat) {
       for (const auto& document : documents) evidence.add_document(document);
       for (const float count : counts) evidence.add_token(count);
     }

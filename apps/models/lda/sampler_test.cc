@@ -9,14 +9,15 @@
 namespace hemiola {
 namespace {
 
-// The slow twin of both samplers: it counts anew for each token.
-struct SlowGibbs {
+// A slow reference for both samplers, which recomputes all counts for each token.
+struct ReferenceGibbs {
   static constexpr uint32_t kWords = 3;
   std::vector<uint64_t> begin = {100, 104, 110};
   std::vector<uint32_t> words = {0, 1, 0, 2, 1, 0, 1, 2, 2, 0};
   std::vector<uint16_t> topics = {0, 1, 9, 9, 2, 9, 1, 10, 3, 4};
   LdaPriors priors{{.5F, .1F, .2F, .05F, 1, .3F, .02F, .1F, .4F, .2F, .7F}, 0.4F};
-  // Tokens of other documents, by topic: of word 0, and of other words.
+  // The numbers of tokens in other documents, by topic: `same` for word 0, and `other` for the
+  // rest.
   std::vector<float> same = {0, 2, 1, 1, 0, 0, 3, 1, 0, 0, 1};
   std::vector<float> other = {3, 9, 2, 0, 5, 0, 4, 20, 6, 1, 2};
 
@@ -34,12 +35,13 @@ struct SlowGibbs {
     return masses;
   }
 
-  // The chance of each state after these tokens of word 0 were drawn in order.
+  // Adds to `all` the probability, times `chance`, of each assignment of topics that can result
+  // from sampling these tokens of word 0 in order.
   void outcomes(std::span<const LdaToken> tokens, double chance,
                 std::map<std::vector<uint16_t>, double>& all) const {
     if (tokens.empty()) return void(all[topics] += chance);
     const auto m = masses(tokens[0]);
-    SlowGibbs next = *this;
+    ReferenceGibbs next = *this;
     for (uint16_t k = 0; k < m.size(); ++k) {
       next.topics[tokens[0].place] = k;
       next.outcomes(tokens.subspan(1), chance * m[k] / std::reduce(m.begin(), m.end()), all);
@@ -55,7 +57,7 @@ struct SlowGibbs {
     return {word, totals};
   }
 
-  LdaSampler fast(uint64_t seed, const LdaKernels& kernels) {
+  LdaSampler make_sampler(uint64_t seed, const LdaKernels& kernels) {
     LdaSampler sampler(begin, topics, priors, kWords, seed, kernels);
     const auto [word, totals] = counts();
     sampler.set_totals(totals);
@@ -66,15 +68,17 @@ struct SlowGibbs {
   }
 };
 
-// Pearson's chi-square for each outcome: near 1 if the sampler draws as the twin does.
-double misfit(const SlowGibbs& twin, LdaSampler::Way way, const LdaKernels& kernels) {
+// Pearson's chi-square statistic divided by the number of outcomes. It is near 1 if the sampler
+// draws from the same distribution as the reference.
+double reduced_chi_square(const ReferenceGibbs& reference, LdaSampler::Way way,
+                          const LdaKernels& kernels) {
   constexpr int kDraws = 30'000;
   const LdaToken tokens[] = {{0, 0}, {0, 2}, {1, 9}};
   std::map<std::vector<uint16_t>, double> expected, seen;
-  twin.outcomes(tokens, kDraws, expected);
+  reference.outcomes(tokens, kDraws, expected);
   for (uint64_t seed = 0; seed < kDraws; ++seed) {
-    SlowGibbs state;
-    LdaSampler sampler = state.fast(seed, kernels);
+    ReferenceGibbs state;
+    LdaSampler sampler = state.make_sampler(seed, kernels);
     sampler.sample(tokens, way);
     ++seen[state.topics];
     if (seed >= 100) continue;
@@ -86,23 +90,23 @@ double misfit(const SlowGibbs& twin, LdaSampler::Way way, const LdaKernels& kern
   return sum / static_cast<double>(expected.size());
 }
 
-TEST(LdaSampler, Both_samplers_draw_as_their_slow_twin_does) {
-  SlowGibbs wrong;
+TEST(LdaSampler, Both_samplers_draw_from_the_same_distribution_as_the_reference) {
+  ReferenceGibbs wrong;
   ++wrong.other[9];
   ++wrong.same[0];  // as if the first token stayed in the counts
   for (const auto way : {LdaSampler::Way::dense, LdaSampler::Way::sparse}) {
     for (const LdaKernels* kernels : test::all_kernels<LdaKernels>()) {
-      EXPECT_NEAR(misfit({}, way, *kernels), 1, 0.2) << int(way);
+      EXPECT_NEAR(reduced_chi_square({}, way, *kernels), 1, 0.2) << int(way);
     }
-    EXPECT_GT(misfit(wrong, way, kernels_for<LdaKernels>()), 2);
+    EXPECT_GT(reduced_chi_square(wrong, way, kernels_for<LdaKernels>()), 2);
   }
 }
 
-TEST(LdaSampler, The_likelihood_of_a_token_leaves_it_out) {
-  SlowGibbs twin;
-  const auto m = twin.masses({1, 5});
-  EXPECT_NEAR(twin.fast(0, LdaKernels::plain).likelihood({1, 5}),
-              std::reduce(m.begin(), m.end()) / (5 + twin.priors.alpha_sum()), 1e-6);
+TEST(LdaSampler, The_likelihood_of_a_token_is_computed_from_counts_without_that_token) {
+  ReferenceGibbs reference;
+  const auto m = reference.masses({1, 5});
+  EXPECT_NEAR(reference.make_sampler(0, LdaKernels::plain).likelihood({1, 5}),
+              std::reduce(m.begin(), m.end()) / (5 + reference.priors.alpha_sum()), 1e-6);
 }
 
 }  // namespace

@@ -17,7 +17,7 @@ namespace {
 
 constexpr TableId kTable{0};
 
-struct Made {
+struct LinearTestData {
   std::vector<uint64_t> offset{0};
   std::vector<uint32_t> index;
   std::vector<float> value, label;
@@ -35,9 +35,11 @@ double planted_weight(uint32_t j) {
   return random.normal();
 }
 
-// Labels from planted weights; for `classes` drawn with the logistic probability.
-Made planted(size_t rows, uint32_t features, uint32_t nonzeros, bool classes, uint64_t seed) {
-  Made made;
+// Generates examples whose labels follow the planted weights. With `classes`, a label is -1 or 1,
+// drawn with the logistic probability. Otherwise it is the score plus noise.
+LinearTestData planted(size_t rows, uint32_t features, uint32_t nonzeros, bool classes,
+                       uint64_t seed) {
+  LinearTestData data;
   Random random(seed);
   for (size_t r = 0; r < rows; ++r) {
     std::map<uint32_t, float> entries;
@@ -49,9 +51,9 @@ Made planted(size_t rows, uint32_t features, uint32_t nonzeros, bool classes, ui
     for (const auto& [j, v] : entries) score += planted_weight(j) * v;
     const double drawn = random.uniform() < 1 / (1 + std::exp(-score)) ? 1 : -1;
     const double y = classes ? drawn : score + 0.1 * random.normal();
-    made.row({entries.begin(), entries.end()}, static_cast<float>(y));
+    data.row({entries.begin(), entries.end()}, static_cast<float>(y));
   }
-  return made;
+  return data;
 }
 
 LossSum epoch_of(const LinearTask& task, uint32_t epoch, Parameters& params) {
@@ -75,8 +77,8 @@ std::map<std::string, double> metrics_of(const LinearTask& task, Parameters& par
 
 TEST(Linear, Planted_weights_are_found_for_both_losses_and_both_optimisers) {
   for (const bool classes : {true, false}) {
-    const Made train = planted(20'000, 100, 8, classes, 1),
-               test = planted(4'000, 100, 8, classes, 2);
+    const LinearTestData train = planted(20'000, 100, 8, classes, 1),
+                         test = planted(4'000, 100, 8, classes, 2);
     for (const Optimizer optimizer : {Optimizer::adagrad, Optimizer::sgd}) {
       LinearOptions options;
       options.loss = classes ? LinearLoss::logistic : LinearLoss::squared;
@@ -89,15 +91,15 @@ TEST(Linear, Planted_weights_are_found_for_both_losses_and_both_optimisers) {
       for (uint32_t e = 0; e < 10; ++e) epoch_of(task, e, params);
       auto metrics = metrics_of(task, params);
       if (classes) {
-        double floor = 0;  // the loss of the planted weights themselves
+        double planted_loss = 0;
         for (size_t r = 0; r < test.label.size(); ++r) {
           double score = 0.5;
           for (uint64_t i = test.offset[r]; i < test.offset[r + 1]; ++i) {
             score += planted_weight(test.index[i]) * test.value[i];
           }
-          floor += std::log1p(std::exp(-score * test.label[r])) / 4'000;
+          planted_loss += std::log1p(std::exp(-score * test.label[r])) / 4'000;
         }
-        EXPECT_LT(metrics["log_loss"], floor + 0.01);
+        EXPECT_LT(metrics["log_loss"], planted_loss + 0.01);
         EXPECT_GT(metrics["auc"], 0.9);
         EXPECT_GT(metrics["accuracy"], 0.8);
       } else {
@@ -107,8 +109,9 @@ TEST(Linear, Planted_weights_are_found_for_both_losses_and_both_optimisers) {
   }
 }
 
-TEST(Linear, Rows_reached_by_pointer_end_with_the_same_bits_as_rows_reached_directly) {
-  const Made train = planted(3'000, 300, 6, true, 3), test = planted(1'500, 300, 6, true, 4);
+TEST(Linear, Access_to_rows_by_pointer_gives_the_same_bits_as_direct_access) {
+  const LinearTestData train = planted(3'000, 300, 6, true, 3),
+                       test = planted(1'500, 300, 6, true, 4);
   LinearOptions options;
   options.batch = 100;
   options.l1 = 1e-4f, options.l2 = 1e-3f;
@@ -128,22 +131,22 @@ TEST(Linear, Rows_reached_by_pointer_end_with_the_same_bits_as_rows_reached_dire
   EXPECT_GT(by_pointer.prefetched(), 0);
 }
 
-TEST(Linear, Latches_change_nothing_for_one_worker_but_rounding) {
-  const Made train = planted(2'000, 50, 5, true, 5);
+TEST(Linear, With_one_worker_latches_change_the_result_only_by_rounding) {
+  const LinearTestData train = planted(2'000, 50, 5, true, 5);
   const LinearTask task({train.spans(), {}, 50}, {});
   LocalTables one(task.tables(), false), other(task.tables(), true);
-  LocalParameters free(one), latched(other);
-  epoch_of(task, 0, free), epoch_of(task, 0, latched);
+  LocalParameters unlatched(one), latched(other);
+  epoch_of(task, 0, unlatched), epoch_of(task, 0, latched);
   for (uint32_t k = 0; k <= 50; ++k) {
     EXPECT_NEAR(one.row(kTable, Key{k})[0], other.row(kTable, Key{k})[0], 1e-4);
   }
-  EXPECT_TRUE(metrics_of(task, free).empty()) << "there is nothing to test on";
+  EXPECT_TRUE(metrics_of(task, unlatched).empty()) << "there is nothing to test on";
 }
 
 // With one feature per example the solution of the Lasso is known in closed form:
-// w = shrink(mean of labels, l1 * examples / those with the feature).
+// w = shrink(mean of labels, l1 * all examples / examples with the feature).
 TEST(Linear, L1_reaches_the_solution_of_the_lasso_with_weights_that_are_exactly_0) {
-  Made train;
+  LinearTestData train;
   const float target[] = {2.0f, 0.3f, -1.0f, -0.1f};
   for (int i = 0; i < 4'000; ++i) {
     // Alternating signs keep the bias at 0.
@@ -152,7 +155,7 @@ TEST(Linear, L1_reaches_the_solution_of_the_lasso_with_weights_that_are_exactly_
   }
   LinearOptions options;
   options.loss = LinearLoss::squared;
-  options.l1 = 0.05f;  // times 4: 0.2
+  options.l1 = 0.05f;  // each feature is in a quarter of the examples, so weights shrink by 0.2
   options.rate = 0.5f;
   const LinearTask task({train.spans(), train.spans(), 4}, options);
   LocalTables tables(task.tables(), false);
@@ -168,7 +171,7 @@ TEST(Linear, L1_reaches_the_solution_of_the_lasso_with_weights_that_are_exactly_
 }
 
 TEST(Linear, L2_reaches_the_solution_of_ridge_regression) {
-  Made train;
+  LinearTestData train;
   for (int i = 0; i < 2'000; ++i) {
     const float sign = i % 4 < 2 ? 1.0f : -1.0f;
     train.row({{static_cast<uint32_t>(i % 2), sign}}, sign * 2);
@@ -184,9 +187,9 @@ TEST(Linear, L2_reaches_the_solution_of_ridge_regression) {
   EXPECT_NEAR(tables.row(kTable, Key{0})[0], 1.0, 0.05);
 }
 
-TEST(Linear, Every_example_is_in_one_block_and_each_epoch_has_its_own_order) {
+TEST(Linear, Blocks_have_their_planned_sizes_which_add_up_to_the_number_of_examples) {
   for (const size_t rows : {1UL, 15UL, 16UL, 17UL, 1'000UL, 4'099UL}) {
-    Made train;
+    LinearTestData train;
     for (size_t r = 0; r < rows; ++r) train.row({}, 1);
     LinearOptions options;
     options.block_examples = 100;
@@ -201,8 +204,8 @@ TEST(Linear, Every_example_is_in_one_block_and_each_epoch_has_its_own_order) {
   }
 }
 
-TEST(Linear, Data_sorted_by_label_are_learnt_as_well) {
-  Made train;
+TEST(Linear, Data_that_are_sorted_by_label_can_still_be_learnt) {
+  LinearTestData train;
   for (int i = 0; i < 8'000; ++i) {
     const bool positive = i >= 4'000;
     train.row({{static_cast<uint32_t>(i % 10) + (positive ? 5 : 0), 1}}, positive ? 1.0f : -1.0f);
@@ -211,11 +214,11 @@ TEST(Linear, Data_sorted_by_label_are_learnt_as_well) {
   LocalTables tables(task.tables(), false);
   LocalParameters params(tables);
   for (uint32_t e = 0; e < 5; ++e) epoch_of(task, e, params);
-  EXPECT_GT(metrics_of(task, params)["accuracy"], 0.74);  // 5 features of 15 are undecided
+  EXPECT_GT(metrics_of(task, params)["accuracy"], 0.74);  // 5 of 15 features occur in both classes
 }
 
-TEST(Linear, Empty_rows_one_class_and_unseen_features_are_no_trouble) {
-  Made train, test;
+TEST(Linear, Training_copes_with_empty_examples_a_single_class_and_unseen_features) {
+  LinearTestData train, test;
   for (int i = 0; i < 600; ++i)
     train.row(i % 2 ? std::vector<std::pair<uint32_t, float>>{}
                     : std::vector<std::pair<uint32_t, float>>{{1, 2}},
@@ -233,7 +236,8 @@ TEST(Linear, Empty_rows_one_class_and_unseen_features_are_no_trouble) {
 }
 
 TEST(Linear, Threads_on_the_same_rows_still_learn_with_and_without_latches) {
-  const Made train = planted(20'000, 100, 8, true, 6), test = planted(4'000, 100, 8, true, 7);
+  const LinearTestData train = planted(20'000, 100, 8, true, 6),
+                       test = planted(4'000, 100, 8, true, 7);
   for (const bool latched : {false, true}) {
     const LinearTask task({train.spans(), test.spans(), 100}, {});
     LocalTables tables(task.tables(), latched);
@@ -252,8 +256,9 @@ TEST(Linear, Threads_on_the_same_rows_still_learn_with_and_without_latches) {
   }
 }
 
-TEST(Linear, Four_workers_that_add_up_their_changes_after_each_step_learn_as_well) {
-  const Made train = planted(20'000, 100, 8, true, 6), test = planted(4'000, 100, 8, true, 7);
+TEST(Linear, Four_workers_that_sum_their_changes_after_each_step_learn_as_well_as_one) {
+  const LinearTestData train = planted(20'000, 100, 8, true, 6),
+                       test = planted(4'000, 100, 8, true, 7);
   const LinearTask task({train.spans(), test.spans(), 100}, {});
   LocalTables one(task.tables(), false), four(task.tables(), false);
   SummedParameters::train(task, one, 1, 4);
@@ -263,7 +268,7 @@ TEST(Linear, Four_workers_that_add_up_their_changes_after_each_step_learn_as_wel
   EXPECT_LT(metrics_of(task, by_four)["log_loss"], 1.01 * want);
 }
 
-std::string what_of(auto&& run) {
+std::string error_message_from(auto&& run) {
   try {
     run();
   } catch (const Error& error) {
@@ -272,15 +277,15 @@ std::string what_of(auto&& run) {
   return "nothing was thrown";
 }
 
-TEST(Linear, Values_that_make_training_diverge_are_named) {
-  Made train;
+TEST(Linear, Divergence_on_huge_values_is_an_error_that_suggests_a_lower_learning_rate) {
+  LinearTestData train;
   for (int i = 0; i < 100; ++i) train.row({{0, 1e18f}, {1, 3e19f}}, static_cast<float>(i));
   for (const Optimizer optimizer : {Optimizer::adagrad, Optimizer::sgd}) {
     LinearOptions options{.loss = LinearLoss::squared, .optimizer = optimizer};
     const LinearTask task({train.spans(), {}, 2}, options);
     LocalTables tables(task.tables(), false);
     LocalParameters params(tables);
-    const std::string what = what_of([&] {
+    const std::string what = error_message_from([&] {
       for (uint32_t e = 0; e < 10; ++e) epoch_of(task, e, params);
     });
     if (optimizer == Optimizer::adagrad && what == "nothing was thrown") continue;
@@ -288,11 +293,11 @@ TEST(Linear, Values_that_make_training_diverge_are_named) {
   }
 }
 
-TEST(Linear, Data_and_settings_that_cannot_be_are_errors_with_names) {
-  const auto make = [&](const Made& data, LinearOptions options) {
-    return what_of([&] { LinearTask({data.spans(), {}, 5}, options); });
+TEST(Linear, Invalid_data_and_settings_are_rejected_with_an_error_that_names_the_problem) {
+  const auto make = [&](const LinearTestData& data, LinearOptions options) {
+    return error_message_from([&] { LinearTask({data.spans(), {}, 5}, options); });
   };
-  Made high, unsorted, label, good;
+  LinearTestData high, unsorted, label, good;
   high.row({{5, 1}}, 1);
   unsorted.row({{2, 1}, {2, 1}}, 1);
   label.row({{2, 1}}, 0);
@@ -300,7 +305,7 @@ TEST(Linear, Data_and_settings_that_cannot_be_are_errors_with_names) {
   EXPECT_NE(make(high, {}).find("example 0 has feature 5"), std::string::npos);
   EXPECT_NE(make(unsorted, {}).find("must ascend"), std::string::npos);
   EXPECT_NE(make(label, {}).find("needs -1 or 1"), std::string::npos);
-  EXPECT_NE(make(Made(), {}).find("no examples"), std::string::npos);
+  EXPECT_NE(make(LinearTestData(), {}).find("no examples"), std::string::npos);
   EXPECT_NE(make(good, {.l1 = -1}).find("model.l1"), std::string::npos);
   EXPECT_EQ(make(good, {}), "nothing was thrown");
 }

@@ -9,15 +9,15 @@
 namespace hemiola {
 namespace {
 
-// Weights of the features 1, 2 and 3 of a file, and a bias of 0.5.
+// save() writes a model with weights for the features 1, 2 and 3, and a bias of 0.5.
 class LinearScores : public ScoresTest {
  protected:
   void save(const std::string& loss) {
-    Manifest about;
-    about.model = "linear";
-    about.settings = {{"model.loss", loss}, {"data.kind", "libsvm"}, {"data.first_index", "1"}};
-    about.facts["first_index"] = 1;
-    save_model(folder_.path("model"), about, {{"weights", {{1}, {-2}, {4}, {0.5F}}, {}}}, 1,
+    Manifest manifest;
+    manifest.model = "linear";
+    manifest.settings = {{"model.loss", loss}, {"data.kind", "libsvm"}, {"data.first_index", "1"}};
+    manifest.facts["first_index"] = 1;
+    save_model(folder_.path("model"), manifest, {{"weights", {{1}, {-2}, {4}, {0.5F}}, {}}}, 1,
                "\n1\n2\n");
   }
   std::vector<double> numbers() const {
@@ -29,7 +29,7 @@ class LinearScores : public ScoresTest {
   }
 };
 
-TEST_F(LinearScores, Numbers_are_the_weighted_sum_without_features_that_training_did_not_have) {
+TEST_F(LinearScores, Regression_scores_are_weighted_sums_that_ignore_unknown_features) {
   save("squared");
   const ScoredFile scored = score("3.5 1:1 3:0.5\n-2.5 2:1\n0.5 9:7\n\n0.5 # nothing\n");
   EXPECT_EQ(written_, "3.5\n-1.5\n0.5\n\n0.5\n");
@@ -39,7 +39,7 @@ TEST_F(LinearScores, Numbers_are_the_weighted_sum_without_features_that_training
   EXPECT_EQ(scored.measured, 4U);
 }
 
-TEST_F(LinearScores, Classes_get_the_probability_of_the_second_one) {
+TEST_F(LinearScores, Logistic_scores_are_the_probability_of_the_second_class) {
   save("logistic");
   const ScoredFile scored = score("2 1:1\n1 2:1\n1 3:1\n");
   const auto found = numbers();
@@ -55,29 +55,29 @@ TEST_F(LinearScores, Classes_get_the_probability_of_the_second_one) {
               1e-6);
 }
 
-TEST_F(LinearScores, Labels_that_are_no_class_say_nothing_of_the_quality) {
+TEST_F(LinearScores, No_metrics_are_computed_from_labels_that_are_not_classes_of_the_model) {
   save("logistic");
   const ScoredFile scored = score("0 1:1\n0 2:1\n");
   EXPECT_EQ(numbers().size(), 2U);
   EXPECT_TRUE(scored.quality.empty());
 }
 
-TEST_F(LinearScores, Large_indices_are_names_and_labels_were_centred) {
-  Manifest about;
-  about.model = "linear";
-  about.settings = {{"model.loss", "squared"}, {"data.kind", "libsvm"}};
-  about.facts["mean"] = 2000;
-  save_model(folder_.path("model"), about,
+TEST_F(LinearScores, Large_indices_are_looked_up_by_row_name_and_the_mean_label_is_added) {
+  Manifest manifest;
+  manifest.model = "linear";
+  manifest.settings = {{"model.loss", "squared"}, {"data.kind", "libsvm"}};
+  manifest.facts["mean"] = 2000;
+  save_model(folder_.path("model"), manifest,
              {{"weights", {{1}, {-2}, {0}}, {"17", "4000000000", "bias"}}});
   score("0 17:1\n0 4000000000:1 18:1\n0 1:1\n");
   EXPECT_EQ(written_, "2001\n1998\n2000\n");
 }
 
 TEST_F(LinearScores, A_table_may_have_other_columns_in_another_order_and_no_label) {
-  Manifest about;
-  about.model = "linear";
-  about.settings = {{"model.loss", "logistic"}, {"data.kind", "table"}};
-  save_model(folder_.path("model"), about,
+  Manifest manifest;
+  manifest.model = "linear";
+  manifest.settings = {{"model.loss", "logistic"}, {"data.kind", "table"}};
+  save_model(folder_.path("model"), manifest,
              {{"weights",
                {{-40}, {40}, {0}, {60}, {0}, {0}},
                {"age 29", "age 30", "age missing", "job=painter", "job=", "bias"}}},
@@ -95,7 +95,7 @@ TEST_F(LinearScores, A_table_may_have_other_columns_in_another_order_and_no_labe
             folder_.path("new.txt") + " has no column `age`, which the model learnt from");
 }
 
-TEST_F(LinearScores, A_wrong_line_is_named) {
+TEST_F(LinearScores, The_error_for_a_malformed_line_names_the_file_and_the_line) {
   save("logistic");
   EXPECT_EQ(
       refusal_of([&] { score("1 1:1\n1 x\n"); }),

@@ -36,7 +36,7 @@ TEST(Softmax, Without_features_a_class_is_as_likely_as_its_share_of_the_weight) 
   EXPECT_NEAR(std::exp(-learnt_log_loss(data, false)), 5.0 / 8, 0.01);
 }
 
-TEST(Softmax, Years_need_no_scaling_and_one_that_is_missing_is_0) {
+TEST(Softmax, A_feature_that_holds_years_needs_no_scaling_and_a_missing_value_counts_as_0) {
   WeightedExamples data;
   for (float year = 1990; year < 2010; ++year) add_example(data.train, year > 1993, year);
   add_example(data.test, 0, 1990), add_example(data.test, 1, 2000), add_example(data.test, 0, {});
@@ -44,7 +44,7 @@ TEST(Softmax, Years_need_no_scaling_and_one_that_is_missing_is_0) {
   EXPECT_EQ(learnt_log_loss(data, true), learnt_log_loss(data, false));
 }
 
-TEST(Softmax, One_class_is_refused) {
+TEST(Softmax, Training_data_with_only_one_class_are_rejected) {
   WeightedExamples data;
   add_example(data.train, 1, 1);
   EXPECT_THROW(SoftmaxTask(data, kSoftmax), Error);

@@ -7,8 +7,9 @@
 namespace hemiola {
 namespace {
 
-// Of 30 features with other scales and signs, the first `copies` are one.
-float alike_with(uint32_t copies) {
+// Returns features_alike() for 30 features with different scales and signs. The first `copies` of
+// them are multiples of the same random value, and the others are independent.
+float features_alike_with_copies(uint32_t copies) {
   std::vector<uint64_t> offset = {0};
   std::vector<uint32_t> index, examples;
   std::vector<float> value;
@@ -29,8 +30,8 @@ float alike_with(uint32_t copies) {
 }
 
 TEST(LinearTogether, Copies_of_a_feature_are_counted_whatever_their_scale) {
-  EXPECT_NEAR(alike_with(0), 1, 0.2);
-  EXPECT_NEAR(alike_with(12), 12, 0.2);
+  EXPECT_NEAR(features_alike_with_copies(0), 1, 0.2);
+  EXPECT_NEAR(features_alike_with_copies(12), 12, 0.2);
 }
 
 }  // namespace

@@ -18,30 +18,31 @@ namespace {
 
 constexpr TableId kTable{0};
 
-struct Made {
+struct MfTestData {
   std::vector<uint32_t> users, items;
   std::vector<float> values;
 
   RatingSpans spans() const { return {users, items, values}; }
 };
 
-// 3.5 + a bias each + three planted factors + noise of standard deviation 0.3.
-Made planted(size_t n, uint32_t users, uint32_t items, uint64_t seed) {
+// Generates n ratings. Each is the sum of 3.5, the biases of its user and its item, the product of
+// their three planted factors, and noise with the standard deviation 0.3.
+MfTestData planted(size_t n, uint32_t users, uint32_t items, uint64_t seed) {
   const auto trait = [](uint64_t kind, uint64_t id, uint64_t c) {
     Random random(mix(kind, id, c));
     return random.normal();
   };
-  Made made;
+  MfTestData data;
   Random random(seed);
   for (size_t i = 0; i < n; ++i) {
     const auto u = static_cast<uint32_t>(random.below(users));
     const auto v = static_cast<uint32_t>(random.below(items));
     double value = 3.5 + 0.3 * trait(1, u, 9) + 0.3 * trait(2, v, 9) + 0.3 * random.normal();
     for (uint64_t c = 0; c < 3; ++c) value += 0.4 * trait(1, u, c) * trait(2, v, c);
-    made.users.push_back(u), made.items.push_back(v);
-    made.values.push_back(static_cast<float>(value));
+    data.users.push_back(u), data.items.push_back(v);
+    data.values.push_back(static_cast<float>(value));
   }
-  return made;
+  return data;
 }
 
 double rmse(const MfTask& task, Parameters& params) {
@@ -62,8 +63,8 @@ LossSum epoch_of(const MfTask& task, uint32_t epoch, Parameters& params) {
   return sum;
 }
 
-TEST(Mf, Points_up_to_100_are_learnt_like_stars) {
-  Made train = planted(20'000, 200, 100, 1), test = planted(2'000, 200, 100, 2);
+TEST(Mf, Scaling_the_ratings_scales_the_errors_by_the_same_factor) {
+  MfTestData train = planted(20'000, 200, 100, 1), test = planted(2'000, 200, 100, 2);
   const auto learnt = [&] {
     const MfTask task({train.spans(), test.spans(), 200, 100}, {.factors = 4});
     LocalTables tables(task.tables(), false);
@@ -73,7 +74,7 @@ TEST(Mf, Points_up_to_100_are_learnt_like_stars) {
     return std::pair(rmse(task, params), std::sqrt(loss));
   };
   const auto [stars, star_loss] = learnt();
-  for (Made* part : {&train, &test}) {
+  for (MfTestData* part : {&train, &test}) {
     for (float& value : part->values) value *= 32;
   }
   const auto [points, point_loss] = learnt();
@@ -82,7 +83,7 @@ TEST(Mf, Points_up_to_100_are_learnt_like_stars) {
 }
 
 TEST(Mf, Planted_factors_are_found_down_to_the_noise) {
-  const Made train = planted(60'000, 400, 300, 1), test = planted(5'000, 400, 300, 2);
+  const MfTestData train = planted(60'000, 400, 300, 1), test = planted(5'000, 400, 300, 2);
   for (const Optimizer optimizer : {Optimizer::adagrad, Optimizer::sgd}) {
     MfOptions options;
     options.factors = 4;
@@ -98,8 +99,8 @@ TEST(Mf, Planted_factors_are_found_down_to_the_noise) {
   }
 }
 
-TEST(Mf, What_is_known_are_the_items_of_each_user_however_the_data_are_cut) {
-  const Made train = planted(500, 20, 30, 1);
+TEST(Mf, The_known_items_of_each_user_do_not_depend_on_the_number_of_groups) {
+  const MfTestData train = planted(500, 20, 30, 1);
   std::map<uint32_t, std::set<uint32_t>> rated;
   for (size_t i = 0; i < 500; ++i) rated[train.users[i]].insert(train.items[i]);
   for (const uint32_t groups : {1U, 3U}) {
@@ -115,7 +116,7 @@ TEST(Mf, What_is_known_are_the_items_of_each_user_however_the_data_are_cut) {
   }
 }
 
-TEST(Mf, Facts_are_what_a_prediction_needs_besides_the_rows) {
+TEST(Mf, The_saved_facts_have_the_sizes_and_the_rating_scale_that_predictions_need) {
   const std::vector<uint32_t> users = {0, 4}, items = {1, 2};
   const std::vector<float> values = {3, 4};
   MfOptions options;
@@ -130,8 +131,8 @@ TEST(Mf, Facts_are_what_a_prediction_needs_besides_the_rows) {
                                                          {"users", 5}}));
 }
 
-TEST(Mf, The_first_loss_is_that_of_the_mean) {
-  const Made train = planted(5'000, 100, 100, 3);
+TEST(Mf, The_initial_loss_is_that_of_predicting_the_mean_rating) {
+  const MfTestData train = planted(5'000, 100, 100, 3);
   MfOptions options;
   options.rate = 1e-9f, options.init_scale = 0;
   const MfTask task({train.spans(), {}, 100, 100}, options);
@@ -146,8 +147,8 @@ TEST(Mf, The_first_loss_is_that_of_the_mean) {
   EXPECT_EQ(rmse(task, params), -1) << "nothing to test on, so there is no metric";
 }
 
-TEST(Mf, Rows_reached_by_pointer_end_with_the_same_bits_as_rows_reached_directly) {
-  const Made train = planted(20'000, 211, 97, 4);
+TEST(Mf, Access_to_rows_by_pointer_gives_the_same_bits_as_direct_access) {
+  const MfTestData train = planted(20'000, 211, 97, 4);
   for (const uint32_t batch : {1'000'000U, 100U}) {
     MfOptions options;
     options.workers = 2;
@@ -169,7 +170,7 @@ TEST(Mf, Rows_reached_by_pointer_end_with_the_same_bits_as_rows_reached_directly
 }
 
 TEST(Mf, A_step_ends_after_each_batch_and_at_the_end_of_a_block) {
-  const Made train = planted(1'000, 50, 50, 5);
+  const MfTestData train = planted(1'000, 50, 50, 5);
   MfOptions options;
   options.groups = 2;
   options.batch = 64;
@@ -185,7 +186,7 @@ TEST(Mf, A_step_ends_after_each_batch_and_at_the_end_of_a_block) {
 }
 
 TEST(Mf, Every_rating_is_in_one_block_and_blocks_without_a_common_group_share_no_row) {
-  const Made train = planted(3'000, 70, 40, 6);
+  const MfTestData train = planted(3'000, 70, 40, 6);
   MfCut cut;
   cut.cut(train.spans(), 5, 3, 1);
   std::multiset<std::tuple<uint32_t, uint32_t, float>> want, got;
@@ -199,7 +200,7 @@ TEST(Mf, Every_rating_is_in_one_block_and_blocks_without_a_common_group_share_no
 }
 
 TEST(Mf, There_are_enough_groups_for_all_workers_and_never_more_than_rows) {
-  const Made train = planted(1'000, 70, 3, 7);
+  const MfTestData train = planted(1'000, 70, 3, 7);
   for (const uint32_t workers : {1U, 2U, 4U, 16U}) {
     MfOptions options;
     options.workers = workers;
@@ -213,12 +214,12 @@ TEST(Mf, There_are_enough_groups_for_all_workers_and_never_more_than_rows) {
     EXPECT_EQ(examples, 1'000);
     EXPECT_GE(users.size(), workers > 1 ? 2 * workers + 1 : 1);
     EXPECT_LE(items.size(), 3);
-    for (const uint32_t u : users) EXPECT_FALSE(items.contains(u)) << "one number for two groups";
+    for (const uint32_t u : users) EXPECT_FALSE(items.contains(u)) << "two groups share a number";
   }
 }
 
 TEST(Mf, Threads_on_the_same_rows_still_learn_with_and_without_latches) {
-  const Made train = planted(40'000, 200, 100, 8), test = planted(5'000, 200, 100, 9);
+  const MfTestData train = planted(40'000, 200, 100, 8), test = planted(5'000, 200, 100, 9);
   for (const bool latched : {false, true}) {
     MfOptions options;
     options.factors = 4;
@@ -241,8 +242,8 @@ TEST(Mf, Threads_on_the_same_rows_still_learn_with_and_without_latches) {
   }
 }
 
-TEST(Mf, Four_workers_that_add_up_their_changes_after_each_step_learn_as_well) {
-  const Made train = planted(60'000, 400, 300, 12), test = planted(5'000, 400, 300, 13);
+TEST(Mf, Four_workers_that_sum_their_changes_after_each_step_still_reach_the_noise_level) {
+  const MfTestData train = planted(60'000, 400, 300, 12), test = planted(5'000, 400, 300, 13);
   MfOptions options;
   options.factors = 4;
   options.l2 = 0.01f;
@@ -254,7 +255,7 @@ TEST(Mf, Four_workers_that_add_up_their_changes_after_each_step_learn_as_well) {
   EXPECT_LT(rmse(task, params), 0.34);
 }
 
-std::string what_of(auto&& run) {
+std::string error_message_from(auto&& run) {
   try {
     run();
   } catch (const Error& error) {
@@ -263,22 +264,22 @@ std::string what_of(auto&& run) {
   return "nothing was thrown";
 }
 
-TEST(Mf, A_rate_that_makes_training_diverge_is_named) {
-  const Made train = planted(2'000, 20, 20, 10);
+TEST(Mf, The_error_for_divergence_states_the_learning_rate) {
+  const MfTestData train = planted(2'000, 20, 20, 10);
   MfOptions options;
   options.optimizer = Optimizer::sgd;
   options.rate = 50;
   const MfTask task({train.spans(), {}, 20, 20}, options);
   LocalTables tables(task.tables(), false);
   LocalParameters params(tables);
-  const std::string what = what_of([&] {
+  const std::string what = error_message_from([&] {
     for (uint32_t e = 0; e < 10; ++e) epoch_of(task, e, params);
   });
   EXPECT_NE(what.find("lower train.learning_rate (it is 50"), std::string::npos) << what;
 }
 
 TEST(Mf, The_error_for_divergence_states_the_rate_as_it_was_set_and_as_it_was_scaled) {
-  const Made train = planted(2'000, 20, 20, 10);
+  const MfTestData train = planted(2'000, 20, 20, 10);
   MfOptions options;
   options.optimizer = Optimizer::sgd;
   options.rate = 12.5;
@@ -286,17 +287,17 @@ TEST(Mf, The_error_for_divergence_states_the_rate_as_it_was_set_and_as_it_was_sc
   const MfTask task({train.spans(), {}, 20, 20}, options);
   LocalTables tables(task.tables(), false);
   LocalParameters params(tables);
-  const std::string what = what_of([&] {
+  const std::string what = error_message_from([&] {
     for (uint32_t e = 0; e < 10; ++e) epoch_of(task, e, params);
   });
   EXPECT_NE(what.find("(it is 12.5, which is scaled to 50 for 4 workers)"), std::string::npos)
       << what;
 }
 
-TEST(Mf, Data_and_settings_that_cannot_be_are_errors_with_names) {
-  Made train = planted(10, 5, 5, 11);
+TEST(Mf, Invalid_data_and_settings_are_rejected_with_an_error_that_names_the_problem) {
+  MfTestData train = planted(10, 5, 5, 11);
   const auto make = [&](MfOptions options, uint32_t users) {
-    return what_of([&] { MfTask({train.spans(), {}, users, 5}, options); });
+    return error_message_from([&] { MfTask({train.spans(), {}, users, 5}, options); });
   };
   train.users[7] = 8;
   EXPECT_NE(make({}, 5).find("user 8 is out of range: there are 5"), std::string::npos);

@@ -5,26 +5,27 @@
 namespace hemiola {
 namespace {
 
-// With three factors the conjugate steps reach the minimum.
+// With only three factors, the conjugate gradient steps reach the exact minimum.
 void expect_the_minimum_after_each_epoch(const Clicks& clicks) {
   const AlsTask task(clicks, std::nullopt, {.factors = 3, .unclicked = 0.25, .batch = 7});
   Learner run(task);
-  std::vector<double> slopes;
+  std::vector<double> gradient;
   const auto loss = [&] {
     double sum = 0;
-    slopes.clear();
+    gradient.clear();
     for (uint32_t key = 0; key < 515; ++key) {
-      for (const double v : run.row(key)) slopes.push_back(task.facts().at("penalty") * v);
+      for (const double v : run.row(key)) gradient.push_back(task.facts().at("penalty") * v);
     }
     for (uint32_t user = 0; user < 500; ++user) {
       for (uint32_t item = 500; item < 515; ++item) {
         const auto u = run.row(user), i = run.row(item);
         const bool clicked = task.clicks().has(user, item - 500);
         const double weight = clicked ? clicks.weight(user, item - 500) : 0.25;
-        const double error = score(u, i) - clicked, pull = weight * error;
-        sum += pull * error;
+        const double error = score(u, i) - clicked, weighted_error = weight * error;
+        sum += weighted_error * error;
         for (size_t c = 0; c < 3; ++c) {
-          slopes[3 * user + c] += pull * i[c], slopes[3 * item + c] += pull * u[c];
+          gradient[3 * user + c] += weighted_error * i[c],
+              gradient[3 * item + c] += weighted_error * u[c];
         }
       }
     }
@@ -34,12 +35,12 @@ void expect_the_minimum_after_each_epoch(const Clicks& clicks) {
     const double before = loss();
     EXPECT_NEAR(run.epoch(epoch).sum, before, 1e-4 * before);
     EXPECT_LT(loss(), before);
-    const std::span all(slopes);
+    const std::span all(gradient);
     for (const double s : epoch % 2 ? all.last(45) : all.first(1500)) ASSERT_NEAR(s, 0, 1e-3);
   }
 }
 
-TEST(Als, Epochs_bring_users_and_items_in_turn_to_the_minimum_of_the_loss_over_all_pairs) {
+TEST(Als, Epochs_minimise_the_loss_over_all_pairs_alternately_for_users_and_for_items) {
   expect_the_minimum_after_each_epoch(Clicks(circles(500, 15, 9).train, 0));
 }
 
@@ -49,7 +50,7 @@ TEST(Als, Each_click_counts_in_the_loss_with_its_weight) {
   expect_the_minimum_after_each_epoch(Clicks::with_weights(clicks, 0));
 }
 
-TEST(Als, Circles_of_taste_are_found_directly_and_by_pointer_alike) {
+TEST(Als, Communities_are_learnt_identically_with_direct_access_and_access_by_pointer) {
   const AlsTask task = ranking_of(circles(200, 100, 20), {.factors = 8, .batch = 100});
   Learner direct(task), by_pointer(task, true);
   EXPECT_LT(direct.measured().at("auc"), 0.6);
@@ -78,25 +79,25 @@ TEST(Als, A_single_click_is_learnt_with_or_without_a_penalty) {
   }
 }
 
-TEST(Als, Clicks_of_a_resumed_model_are_not_forgotten_unless_they_are_tested) {
+TEST(Als, A_resumed_model_also_trains_on_its_earlier_clicks_except_those_in_the_test_set) {
   const RatingsSplit all = circles(200, 100, 20);
-  RatingsSplit news{{.users = 200, .items = 100}, all.test};
+  RatingsSplit new_data{{.users = 200, .items = 100}, all.test};
   RankingOptions options{.factors = 8};
   for (size_t i = 0; i < all.train.size(); ++i) {
-    if (i < 400) add(news.train, all.train.user[i], all.train.item[i]);
+    if (i < 400) add(new_data.train, all.train.user[i], all.train.item[i]);
     options.known.push_back({all.train.user[i], all.train.item[i]});
   }
   const auto auc = [&] {
-    const AlsTask task = ranking_of(news, options);
+    const AlsTask task = ranking_of(new_data, options);
     Learner run(task);
     for (uint32_t e = 0; e < 10; ++e) run.epoch(e);
     return run.measured().at("auc");
   };
-  const double fair = auc();
+  const double auc_with_earlier_clicks = auc();
   for (size_t i = 0; i < 500; ++i) options.known.push_back({all.test.user[i], all.test.item[i]});
-  EXPECT_EQ(auc(), fair);
+  EXPECT_EQ(auc(), auc_with_earlier_clicks);
   options.known.clear();
-  EXPECT_LT(auc(), fair - 0.1);
+  EXPECT_LT(auc(), auc_with_earlier_clicks - 0.1);
 }
 
 }  // namespace

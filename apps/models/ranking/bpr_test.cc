@@ -5,7 +5,7 @@
 namespace hemiola {
 namespace {
 
-// User 0 clicked item 0 of two, so the wrong one is known.
+// There are two items and user 0 clicked item 0, so the negative sample must be item 1.
 TEST(Bpr, A_step_goes_down_the_gradient_of_the_loss) {
   RankingOptions options{.factors = 5, .l2 = 0.3f, .rate = 0.5f};
   const auto task = ranking_of<BprTask>({{{0}, {0}, {1}, 1, 2}, {}}, options);
@@ -18,7 +18,7 @@ TEST(Bpr, A_step_goes_down_the_gradient_of_the_loss) {
     }
     return sum;
   };
-  std::vector<std::vector<double>> wanted = rows;
+  std::vector<std::vector<double>> expected = rows;
   for (size_t r = 0; r < 3; ++r) {
     for (size_t c = 0; c < 5; ++c) {
       constexpr double kStep = 1e-5;
@@ -26,17 +26,18 @@ TEST(Bpr, A_step_goes_down_the_gradient_of_the_loss) {
       rows[r][c] = before + kStep;
       const double above = loss(options.l2);
       rows[r][c] = before - kStep;
-      wanted[r][c] -= options.rate * (above - loss(options.l2)) / (2 * kStep);
+      expected[r][c] -= options.rate * (above - loss(options.l2)) / (2 * kStep);
       rows[r][c] = before;
     }
   }
   EXPECT_NEAR(run.epoch(0).sum, loss(0), 1e-6);
   for (uint32_t r = 0; r < 3; ++r) {
-    for (size_t c = 0; c < 5; ++c) EXPECT_NEAR(run.row(r)[c], wanted[r][c], 1e-6) << r << " " << c;
+    for (size_t c = 0; c < 5; ++c)
+      EXPECT_NEAR(run.row(r)[c], expected[r][c], 1e-6) << r << " " << c;
   }
 }
 
-TEST(Bpr, Circles_of_taste_are_found_directly_and_by_pointer_alike) {
+TEST(Bpr, Communities_are_learnt_identically_with_direct_access_and_access_by_pointer) {
   const auto task = ranking_of<BprTask>(circles(200, 100, 20),
                                         {.factors = 8, .l2 = 0.03f, .rate = 0.2f, .batch = 100});
   Learner direct(task), by_pointer(task, true);
@@ -58,7 +59,7 @@ TEST(Bpr, Each_click_is_in_one_block) {
   EXPECT_EQ(Learner(task).epoch(0).examples, task.clicks().size());
 }
 
-TEST(Bpr, Who_clicked_everything_teaches_nothing) {
+TEST(Bpr, A_user_who_clicked_every_item_causes_no_loss_and_no_update) {
   const auto task = ranking_of<BprTask>({{{0, 0}, {0, 1}, {1, 1}, 1, 2}, {}}, {});
   Learner run(task);
   const auto before = run.row(0);

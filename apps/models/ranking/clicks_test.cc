@@ -14,7 +14,7 @@ std::vector<uint32_t> items(const Clicks& clicks, uint32_t user) {
   return {of.begin(), of.end()};
 }
 
-TEST(Clicks, Each_is_there_once_in_the_order_of_items) {
+TEST(Clicks, The_items_of_a_user_are_sorted_and_have_no_duplicates) {
   const Clicks clicks({{1, 0, 1, 1, 1}, {7, 3, 2, 7, 5}, {5, 5, 4, 5, 1}, 3, 8}, 4);
   EXPECT_EQ(clicks.size(), 3U);
   EXPECT_EQ(items(clicks, 0), (std::vector<uint32_t>{3}));
@@ -24,7 +24,7 @@ TEST(Clicks, Each_is_there_once_in_the_order_of_items) {
   EXPECT_FALSE(clicks.has(1, 5)) << "its rating is too low";
 }
 
-TEST(Clicks, The_weights_of_a_repeated_click_add_up_and_stay_with_it_when_turned) {
+TEST(Clicks, The_weights_of_a_repeated_click_add_up_and_are_kept_by_transposition) {
   const Clicks clicks = Clicks::with_weights({{1, 0, 1, 1}, {7, 7, 2, 7}, {5, 3, 4, 0.5}, 2, 8}, 0);
   EXPECT_EQ(clicks.weight(1, 7), 5.5);
   EXPECT_EQ(clicks.weights_of(1)[0], 4);
@@ -35,7 +35,7 @@ TEST(Clicks, The_weights_of_a_repeated_click_add_up_and_stay_with_it_when_turned
   }
 }
 
-TEST(Clicks, Those_of_another_set_can_be_left_out) {
+TEST(Clicks, Clicks_that_are_in_another_set_can_be_left_out) {
   const Clicks train({{0, 1}, {1, 1}, {1, 1}, 2, 3}, 0);
   const Clicks test({{0, 0, 1}, {1, 2, 0}, {1, 1, 1}, 2, 3}, 0, train);
   EXPECT_EQ(items(test, 0), (std::vector<uint32_t>{2}));

@@ -21,31 +21,31 @@ TEST(RankingKernels, Each_instruction_set_scores_adds_and_steps_like_the_plain_o
   };
   for (const RankingKernels* kernels : test::all_kernels<RankingKernels>()) {
     for (const size_t factors : {1, 7, 8, 45}) {
-      const auto ours = after(*kernels, factors), plain = after(RankingKernels::plain, factors);
-      for (size_t i = 0; i < ours.size(); ++i) ASSERT_NEAR(ours[i], plain[i], 1e-4) << factors;
+      const auto actual = after(*kernels, factors), plain = after(RankingKernels::plain, factors);
+      for (size_t i = 0; i < actual.size(); ++i) ASSERT_NEAR(actual[i], plain[i], 1e-4) << factors;
     }
   }
 }
 
-TEST(RankingKernels, Many_users_meet_many_items_as_in_the_plain_twin_wherever_they_stand) {
+TEST(RankingKernels, Score_all_agrees_with_the_reference_and_does_not_depend_on_positions) {
   for (const RankingKernels* kernels : test::all_kernels<RankingKernels>()) {
     for (const size_t factors : {1, 16, 45}) {
-      std::vector<float> all(99 * factors), room(kRankedAtOnce * factors);
+      std::vector<float> all(99 * factors), scratch(kRankedAtOnce * factors);
       for (size_t i = 0; i < all.size(); ++i) all[i] = std::sin(static_cast<float>(i * i));
       std::vector<float*> rows;
       for (size_t r = 0; r < 99; ++r) rows.push_back(&all[r * factors]);
-      const auto scores = [&](const RankingKernels& by, size_t user, size_t item) {
+      const auto scores = [&](const RankingKernels& implementation, size_t user, size_t item) {
         std::vector<float> out(11 * kRankedAtOnce);
-        by.score_all(&rows[user], 11 - user, &rows[item], 99 - item, factors, room.data(),
-                     out.data());
+        implementation.score_all(&rows[user], 11 - user, &rows[item], 99 - item, factors,
+                                 scratch.data(), out.data());
         return out;
       };
-      const auto ours = scores(*kernels, 0, 0), plain = scores(RankingKernels::plain, 0, 0);
-      for (size_t i = 0; i < ours.size(); ++i) ASSERT_NEAR(ours[i], plain[i], 1e-4) << factors;
-      EXPECT_EQ(scores(*kernels, 10, 98)[0], ours[10 * kRankedAtOnce + 98]);
-      EXPECT_EQ(scores(*kernels, 1, 40)[0], ours[kRankedAtOnce + 40]);
-      EXPECT_EQ(kernels->count(ours.data(), 99, ours[7]),
-                RankingKernels::plain.count(ours.data(), 99, ours[7]));
+      const auto actual = scores(*kernels, 0, 0), plain = scores(RankingKernels::plain, 0, 0);
+      for (size_t i = 0; i < actual.size(); ++i) ASSERT_NEAR(actual[i], plain[i], 1e-4) << factors;
+      EXPECT_EQ(scores(*kernels, 10, 98)[0], actual[10 * kRankedAtOnce + 98]);
+      EXPECT_EQ(scores(*kernels, 1, 40)[0], actual[kRankedAtOnce + 40]);
+      EXPECT_EQ(kernels->count(actual.data(), 99, actual[7]),
+                RankingKernels::plain.count(actual.data(), 99, actual[7]));
     }
   }
 }

@@ -14,10 +14,10 @@ using Answers = std::vector<std::pair<std::string, double>>;
 class RankingAnswers : public ScoresTest {
  protected:
   RankingAnswers() {
-    Manifest about;
-    about.model = "ranking";
-    about.facts = {{"users", 3}, {"items", 4}};
-    save_model(folder_.path("model"), about,
+    Manifest manifest;
+    manifest.model = "ranking";
+    manifest.facts = {{"users", 3}, {"items", 4}};
+    save_model(folder_.path("model"), manifest,
                {{"factors", {{1, 2}, {-1, 0}, {0, 0}, {1, 1}, {2, 0}, {5, 5}, {-9, 9}}, {}}}, 1,
                "0: 2\n2: 0 1\n");
   }
@@ -31,19 +31,19 @@ class RankingAnswers : public ScoresTest {
   }
 };
 
-TEST_F(RankingAnswers, The_best_items_come_without_those_that_the_user_clicked) {
+TEST_F(RankingAnswers, Recommendations_leave_out_the_items_that_the_user_clicked) {
   EXPECT_EQ(ask({.user = "0"}, {"0"}), (Answers{{"item 0", 3}, {"item 1", 2}}));
 }
 
-TEST_F(RankingAnswers, Who_clicked_nothing_is_reported) {
+TEST_F(RankingAnswers, A_user_without_clicks_is_reported_as_unknown) {
   EXPECT_EQ(refusal_of([&] { ask({.user = "1"}, {"1"}); }), "no user 1 in the training data");
 }
 
-TEST_F(RankingAnswers, One_item_is_scored_clicked_or_not) {
+TEST_F(RankingAnswers, A_requested_item_is_scored_even_if_the_user_clicked_it) {
   EXPECT_EQ(ask({.user = "0", .item = "2"}, {"0", "2"}), (Answers{{"item 2", 15}}));
 }
 
-TEST_F(RankingAnswers, Rows_that_are_alike_are_of_one_kind) {
+TEST_F(RankingAnswers, The_nearest_neighbour_of_an_item_is_an_item_and_not_a_user) {
   EXPECT_EQ(ask({.near = "item 0"}, {"item 0"})[0].first, "item 2");
 }
 

@@ -12,28 +12,28 @@
 namespace hemiola {
 namespace {
 
-TEST(Ranking, What_is_measured_is_what_a_sorted_list_says) {
+TEST(Ranking, The_metrics_agree_with_those_computed_from_a_sorted_list) {
   const AlsTask task = ranking_of(circles(60, 40, 12), {.factors = 6});
   Learner run(task);
   run.epoch(0);
   double users = 0, auc = 0, hit = 0, ndcg = 0;
   for (uint32_t user = 0; user < 60; ++user) {
-    std::vector<std::pair<double, bool>> list;  // score, whether it is wanted
+    std::vector<std::pair<double, bool>> list;  // the score, and whether it is a test item
     for (uint32_t item = 0; item < 40; ++item) {
       if (task.clicks().has(user, item)) continue;
       list.emplace_back(score(run.row(user), run.row(60 + item)), task.test().has(user, item));
     }
     std::sort(list.rbegin(), list.rend());
-    double right = 0, pairs = 0, gain = 0, most = 0, wanted = 0;
+    double ordered_pairs = 0, pairs = 0, gain = 0, ideal_gain = 0, test_items = 0;
     for (size_t i = 0; i < list.size(); ++i) {
       for (size_t j = 0; j < list.size(); ++j) {
-        if (list[i].second && !list[j].second) right += i < j, ++pairs;
+        if (list[i].second && !list[j].second) ordered_pairs += i < j, ++pairs;
       }
       if (i < 10 && list[i].second) gain += 1 / std::log2(i + 2.0);
-      if (list[i].second && ++wanted <= 10) most += 1 / std::log2(wanted + 1);
+      if (list[i].second && ++test_items <= 10) ideal_gain += 1 / std::log2(test_items + 1);
     }
-    if (wanted == 0) continue;
-    ++users, auc += right / pairs, hit += gain > 0, ndcg += gain / most;
+    if (test_items == 0) continue;
+    ++users, auc += ordered_pairs / pairs, hit += gain > 0, ndcg += gain / ideal_gain;
   }
   const auto measured = run.measured();
   EXPECT_NEAR(measured.at("auc"), auc / users, 1e-9);
@@ -41,7 +41,7 @@ TEST(Ranking, What_is_measured_is_what_a_sorted_list_says) {
   EXPECT_NEAR(measured.at("ndcg10"), ndcg / users, 1e-9);
 }
 
-TEST(Ranking, Rows_that_are_all_alike_rank_nothing_high) {
+TEST(Ranking, The_auc_is_0_when_all_scores_are_tied) {
   const AlsTask task = ranking_of(circles(60, 40, 12), {});
   Learner run(task);
   for (uint32_t key = 0; key < 100; ++key) {
@@ -50,26 +50,26 @@ TEST(Ranking, Rows_that_are_all_alike_rank_nothing_high) {
   EXPECT_EQ(run.measured().at("auc"), 0);
 }
 
-TEST(Ranking, What_is_known_are_the_items_of_each_user) {
+TEST(Ranking, The_known_items_text_lists_the_clicked_items_of_each_user) {
   const AlsTask task = ranking_of({{{2, 0, 0}, {2, 3, 1}, {1, 1, 1}, 3, 4}, {}}, {});
   std::string text;
   task.known([&](std::string_view line) { text += line; });
   EXPECT_EQ(text, "0: 1 3\n2: 2\n");
 }
 
-TEST(Ranking, What_cannot_be_is_reported) {
+TEST(Ranking, An_empty_training_set_and_a_loss_that_is_not_finite_are_errors) {
   const RatingsSplit low{{{0}, {0}, {3}, 1, 2}, {}};
   EXPECT_EQ(test::error_of([&] { ranking_of(low, {.min_rating = 4}); }),
             "ranking: there are no clicks to train on; lower model.min_rating");
-  const AlsTask wild = ranking_of(circles(50, 50, 10), {.rate = 1e30f});
-  Learner run(wild);
+  const AlsTask diverging = ranking_of(circles(50, 50, 10), {.rate = 1e30f});
+  Learner run(diverging);
   EXPECT_EQ(test::error_of([&] {
               for (uint32_t e = 0; e < 9; ++e) run.epoch(e);
             }).substr(0, 46),
             "ranking: the loss is not a finite number in ep");
 }
 
-// By chance the AUC is 0.5.
+// A random ranking has an AUC of 0.5.
 TEST(SlowRanking, MovieLens_100k_is_ranked_well) {
   const std::string path = test::shared_data("ml-100k/u.data.zst");
   if (path.empty()) GTEST_SKIP() << "../shared/data/ml-100k is not here";

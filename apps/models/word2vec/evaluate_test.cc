@@ -12,8 +12,8 @@
 namespace hemiola {
 namespace {
 
-using Four = std::array<uint32_t, 4>;
-using Two = std::array<uint32_t, 2>;
+using AnalogyWords = std::array<uint32_t, 4>;
+using TwoWords = std::array<uint32_t, 2>;
 constexpr uint32_t kDim = 6;
 
 TableSpec spec_of(uint32_t words) {
@@ -53,39 +53,39 @@ double dot(const std::vector<double>& a, const std::vector<double>& b) {
   return sum;
 }
 
-// The answer, by definition.
-uint32_t answer(LocalTables& tables, const Four& four, uint32_t answers) {
+// Answers an analogy question by a brute-force search over the first `answers` words.
+uint32_t answer(LocalTables& tables, const AnalogyWords& question, uint32_t answers) {
   const auto row = [&](uint32_t w) { return unit(tables.row(TableId{0}, Key{w})); };
-  auto wanted = row(four[1]);
-  const auto a = row(four[0]), c = row(four[2]);
-  for (size_t i = 0; i < wanted.size(); ++i) wanted[i] += c[i] - a[i];
+  auto target = row(question[1]);
+  const auto a = row(question[0]), c = row(question[2]);
+  for (size_t i = 0; i < target.size(); ++i) target[i] += c[i] - a[i];
   uint32_t best = UINT32_MAX;
   double best_product = -1e9;
   for (uint32_t w = 0; w < answers; ++w) {
-    if (w == four[0] || w == four[1] || w == four[2]) continue;
-    const double product = dot(row(w), wanted);
+    if (w == question[0] || w == question[1] || w == question[2]) continue;
+    const double product = dot(row(w), target);
     if (product > best_product) best = w, best_product = product;
   }
   return best;
 }
 
-TEST(WordEvaluation, Analogies_are_those_of_a_search_over_all_words) {
+TEST(WordEvaluation, Analogy_accuracy_agrees_with_a_brute_force_search) {
   constexpr uint32_t kWords = 120, kAnswers = 100;
   const TableSpec spec = spec_of(kWords);
   LocalTables tables({&spec, 1}, false);
   Random random(3);
-  std::vector<Four> semantic, syntactic;
+  std::vector<AnalogyWords> semantic, syntactic;
   double right[2] = {}, all[2] = {};
   for (size_t q = 0; q < 600; ++q) {
-    Four four;
-    for (uint32_t& w : four) w = static_cast<uint32_t>(random.below(kWords));
+    AnalogyWords question;
+    for (uint32_t& w : question) w = static_cast<uint32_t>(random.below(kWords));
     // Every second question has the answer that the vectors give.
-    bool common = four[0] < kAnswers && four[1] < kAnswers && four[2] < kAnswers;
-    const uint32_t best = common ? answer(tables, four, kAnswers) : 0;
-    if (common && q % 2 == 0) four[3] = best;
-    common = common && four[3] < kAnswers;
-    (q % 3 == 0 ? semantic : syntactic).push_back(four);
-    if (common) right[q % 3 != 0] += four[3] == best, ++all[q % 3 != 0];
+    bool common = question[0] < kAnswers && question[1] < kAnswers && question[2] < kAnswers;
+    const uint32_t best = common ? answer(tables, question, kAnswers) : 0;
+    if (common && q % 2 == 0) question[3] = best;
+    common = common && question[3] < kAnswers;
+    (q % 3 == 0 ? semantic : syntactic).push_back(question);
+    if (common) right[q % 3 != 0] += question[3] == best, ++all[q % 3 != 0];
   }
   const WordEvaluation evaluation({semantic, syntactic, {}}, TableId{0}, kDim, kWords, kAnswers,
                                   Word2VecKernels::baseline);
@@ -99,11 +99,11 @@ TEST(WordEvaluation, Analogies_are_those_of_a_search_over_all_words) {
   }
 }
 
-TEST(WordEvaluation, Words_of_many_parts_are_all_asked) {
+TEST(WordEvaluation, The_search_for_an_answer_includes_the_words_of_the_last_part) {
   constexpr uint32_t kWords = 5000;
   const TableSpec spec = spec_of(kWords);
   LocalTables tables({&spec, 1}, false);
-  // The answer's only rival is in the last part.
+  // The only word that can beat the expected answer is `rival`, which is put into the last part.
   const float a[kDim] = {1}, b[kDim] = {0, 1}, c[kDim] = {0, 0, 1};
   const float d[kDim] = {-1, 1, 0.5f}, rival[kDim] = {-1, 1, 1};
   for (uint32_t w = 0; w < kWords; ++w) {
@@ -115,7 +115,7 @@ TEST(WordEvaluation, Words_of_many_parts_are_all_asked) {
     std::copy(v, v + kDim, tables.row(TableId{0}, Key{w}).data());
   };
   set(0, a), set(1, b), set(2, c), set(3, d);
-  const std::vector<Four> questions{{0, 1, 2, 3}};
+  const std::vector<AnalogyWords> questions{{0, 1, 2, 3}};
   const WordEvaluation evaluation({questions, {}, {}}, TableId{0}, kDim, kWords, kWords,
                                   Word2VecKernels::baseline);
   EXPECT_GT(evaluation.parts(), 3u);
@@ -127,7 +127,7 @@ TEST(WordEvaluation, Words_of_many_parts_are_all_asked) {
 TEST(WordEvaluation, A_set_of_similarities_gives_its_rank_correlation) {
   const TableSpec spec = spec_of(40);
   LocalTables tables({&spec, 1}, false);
-  std::vector<Two> pairs;
+  std::vector<TwoWords> pairs;
   std::vector<float> scores, reversed;
   for (uint32_t i = 0; i < 20; ++i) {
     pairs.push_back({i, 20 + i});
@@ -146,8 +146,8 @@ TEST(WordEvaluation, A_set_of_similarities_gives_its_rank_correlation) {
   }
 }
 
-TEST(WordEvaluation, A_word_that_there_is_not_is_refused) {
-  const std::vector<Four> questions{{0, 1, 2, 40}};
+TEST(WordEvaluation, A_question_with_a_word_outside_the_vocabulary_is_rejected) {
+  const std::vector<AnalogyWords> questions{{0, 1, 2, 40}};
   EXPECT_THROW(
       WordEvaluation({questions, {}, {}}, TableId{0}, kDim, 40, 40, Word2VecKernels::baseline),
       Error);

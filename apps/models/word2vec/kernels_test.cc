@@ -11,8 +11,8 @@
 namespace hemiola {
 namespace {
 
-// Rows of two tables and groups of pairs over them.
-struct Example {
+// Random input and output vectors, and random groups of training examples that use them.
+struct Word2VecKernelState {
   static constexpr size_t kRows = 40;
 
   size_t dim, stride, width;
@@ -20,7 +20,7 @@ struct Example {
   std::vector<unsigned> inputs, outputs, counts;
   bool shared;
 
-  Example(size_t d, size_t w, bool several, float scale, uint64_t seed)
+  Word2VecKernelState(size_t d, size_t w, bool several, float scale, uint64_t seed)
       : dim(d),
         stride(d + 3),
         width(w),
@@ -55,16 +55,16 @@ struct Example {
   }
 };
 
-TEST(Word2VecKernels, All_give_what_the_plain_one_gives) {
+TEST(Word2VecKernels, Training_agrees_with_the_plain_reference_kernel) {
   for (const Word2VecKernels* kernels : test::all_kernels<Word2VecKernels>()) {
     for (const size_t dim : {1, 3, 4, 17, 60, 100, 128, 200, 300}) {
       for (const size_t width : {2, 6, 9, 16, 64}) {
         for (const bool shared : {false, true}) {
-          Example plain(dim, width, shared, 0.5f, dim + width);
-          Example fast = plain;
-          const double right = plain.train(Word2VecKernels::plain, false);
+          Word2VecKernelState plain(dim, width, shared, 0.5f, dim + width);
+          Word2VecKernelState fast = plain;
+          const double reference = plain.train(Word2VecKernels::plain, false);
           const double loss = fast.train(*kernels, dim % 2 == 0);
-          EXPECT_NEAR(loss, right, 1e-4 * right) << dim << " " << width;
+          EXPECT_NEAR(loss, reference, 1e-4 * reference) << dim << " " << width;
           for (size_t i = 0; i < plain.input.size(); ++i) {
             ASSERT_NEAR(fast.input[i], plain.input[i], 2e-4) << dim << " " << width;
             ASSERT_NEAR(fast.output[i], plain.output[i], 2e-4) << dim << " " << width;
@@ -75,25 +75,25 @@ TEST(Word2VecKernels, All_give_what_the_plain_one_gives) {
   }
 }
 
-TEST(Word2VecKernels, A_step_goes_down_the_slope_of_the_loss_by_finite_differences) {
+TEST(Word2VecKernels, A_step_goes_down_the_gradient_that_finite_differences_find) {
   constexpr size_t kLength = 20, kWidth = 6;
   const float rate = 1e-3f;
-  Example example(kLength, kWidth, false, 0.7f, 3);
+  Word2VecKernelState state(kLength, kWidth, false, 0.7f, 3);
   const unsigned outputs[kWidth] = {0, 1, 2, 3, 4, 5};
   const auto loss = [&](const std::vector<float>& x, const std::vector<float>& ys) {
     const float* rows[kWidth];
-    for (size_t j = 0; j < kWidth; ++j) rows[j] = &ys[j * example.stride];
+    for (size_t j = 0; j < kWidth; ++j) rows[j] = &ys[j * state.stride];
     float gains[kWidth];
     return Word2VecKernels::plain.gains(x.data(), rows, outputs, kWidth, {kLength, rate}, gains);
   };
   for (const Word2VecKernels* kernels : test::all_kernels<Word2VecKernels>()) {
-    std::vector<float> x(example.input.begin(), example.input.begin() + kLength);
-    std::vector<float> ys(example.output.begin(),
-                          example.output.begin() + static_cast<ptrdiff_t>(6 * example.stride));
+    std::vector<float> x(state.input.begin(), state.input.begin() + kLength);
+    std::vector<float> ys(state.output.begin(),
+                          state.output.begin() + static_cast<ptrdiff_t>(6 * state.stride));
     auto new_x = x, new_ys = ys;
     const unsigned input = 0;
     kernels->train({&input, outputs, nullptr, 1, kWidth}, {nullptr, new_x.data(), 0},
-                   {nullptr, new_ys.data(), example.stride}, {kLength, rate});
+                   {nullptr, new_ys.data(), state.stride}, {kLength, rate});
     const auto slope = [&](std::vector<float>& values, size_t at) {
       constexpr float kStep = 1e-2f;
       const float before = values[at];
@@ -107,14 +107,14 @@ TEST(Word2VecKernels, A_step_goes_down_the_slope_of_the_loss_by_finite_differenc
     for (size_t c = 0; c < kLength; ++c) {
       EXPECT_NEAR((new_x[c] - x[c]) / rate, -slope(x, c), 3e-3);
       for (size_t j = 0; j < kWidth; ++j) {
-        const size_t at = j * example.stride + c;
+        const size_t at = j * state.stride + c;
         EXPECT_NEAR((new_ys[at] - ys[at]) / rate, -slope(ys, at), 3e-3);
       }
     }
   }
 }
 
-TEST(Word2VecKernels, A_drawn_word_that_is_the_right_one_is_left_out) {
+TEST(Word2VecKernels, A_negative_sample_that_equals_the_positive_word_is_skipped) {
   for (const Word2VecKernels* kernels : test::all_kernels<Word2VecKernels>()) {
     const float x[4] = {1, 2, 3, 4}, y[4] = {0.1f, -0.2f, 0.3f, 0.1f};
     const float* rows[6] = {y, y, y, y, y, y};
@@ -127,56 +127,56 @@ TEST(Word2VecKernels, A_drawn_word_that_is_the_right_one_is_left_out) {
   }
 }
 
-TEST(Word2VecKernels, Slopes_and_losses_are_right_however_large_the_products) {
+TEST(Word2VecKernels, Gains_and_losses_are_accurate_however_large_the_dot_products_are) {
   for (const Word2VecKernels* kernels : test::all_kernels<Word2VecKernels>()) {
     for (const float z : {-200.0f, -88.0f, -20.0f, -6.0f, -1.0f, -1e-3f, 0.0f, 1e-3f, 0.4f, 5.0f,
                           30.0f, 90.0f, 300.0f}) {
       const float one = 1;
       const float* rows[2] = {&z, &z};
       const unsigned outputs[2] = {0, 1};
-      float gains[2], right[2];
+      float gains[2], reference[2];
       const double expected =
-          Word2VecKernels::plain.gains(&one, rows, outputs, 2, {1, 1.0f}, right);
+          Word2VecKernels::plain.gains(&one, rows, outputs, 2, {1, 1.0f}, reference);
       const double loss = kernels->gains(&one, rows, outputs, 2, {1, 1.0f}, gains);
       EXPECT_NEAR(loss, expected, 1e-6 + 1e-5 * expected) << z;
-      for (size_t j = 0; j < 2; ++j) EXPECT_NEAR(gains[j], right[j], 1e-6) << z;
+      for (size_t j = 0; j < 2; ++j) EXPECT_NEAR(gains[j], reference[j], 1e-6) << z;
     }
   }
 }
 
-TEST(Word2VecKernels, A_trade_gives_each_row_its_share_of_the_other_as_it_was) {
+TEST(Word2VecKernels, Update_output_row_computes_both_updates_from_the_old_values) {
   Random random(6);
   for (const size_t dim : {1, 5, 16, 100, 131}) {
     std::vector<float> x(dim), y(dim), change(dim);
     for (auto* values : {&x, &y, &change}) {
       for (float& v : *values) v = static_cast<float>(random.uniform(-1, 1));
     }
-    auto right_y = y, right_change = change;
-    Word2VecKernels::plain.update_output_row(right_y.data(), x.data(), right_change.data(), 0.3f,
-                                             dim);
-    EXPECT_NEAR(right_y[dim - 1], y[dim - 1] + 0.3f * x[dim - 1], 1e-6);
-    EXPECT_NEAR(right_change[dim - 1], change[dim - 1] + 0.3f * y[dim - 1], 1e-6);
+    auto reference_y = y, reference_change = change;
+    Word2VecKernels::plain.update_output_row(reference_y.data(), x.data(), reference_change.data(),
+                                             0.3f, dim);
+    EXPECT_NEAR(reference_y[dim - 1], y[dim - 1] + 0.3f * x[dim - 1], 1e-6);
+    EXPECT_NEAR(reference_change[dim - 1], change[dim - 1] + 0.3f * y[dim - 1], 1e-6);
     for (const Word2VecKernels* kernels : test::all_kernels<Word2VecKernels>()) {
       auto new_y = y, new_change = change;
       kernels->update_output_row(new_y.data(), x.data(), new_change.data(), 0.3f, dim);
       for (size_t c = 0; c < dim; ++c) {
-        EXPECT_NEAR(new_y[c], right_y[c], 1e-6);
-        EXPECT_NEAR(new_change[c], right_change[c], 1e-6);
+        EXPECT_NEAR(new_y[c], reference_y[c], 1e-6);
+        EXPECT_NEAR(new_change[c], reference_change[c], 1e-6);
       }
     }
   }
 }
 
-TEST(Word2VecKernels, Dots_are_those_of_the_plain_one) {
+TEST(Word2VecKernels, Dot_products_agree_with_the_plain_reference_kernel) {
   Random random(5);
   std::vector<float> x(103), ys(103 * 21);
   for (float& v : x) v = static_cast<float>(random.uniform(-1, 1));
   for (float& v : ys) v = static_cast<float>(random.uniform(-1, 1));
   for (const Word2VecKernels* kernels : test::all_kernels<Word2VecKernels>()) {
-    std::vector<float> right(21), products(21);
-    Word2VecKernels::plain.dots(x.data(), ys.data(), 103, 21, 100, right.data());
+    std::vector<float> reference(21), products(21);
+    Word2VecKernels::plain.dots(x.data(), ys.data(), 103, 21, 100, reference.data());
     kernels->dots(x.data(), ys.data(), 103, 21, 100, products.data());
-    for (size_t j = 0; j < right.size(); ++j) EXPECT_NEAR(products[j], right[j], 1e-5);
+    for (size_t j = 0; j < reference.size(); ++j) EXPECT_NEAR(products[j], reference[j], 1e-5);
   }
 }
 

@@ -25,8 +25,8 @@ struct Text {
   }
 };
 
-// The share of word w falls as 1 / (w + 1). Sentences have up to 30 words.
-Text made_text(size_t size, uint32_t words, uint64_t seed) {
+// The frequency of word w falls as 1 / (w + 1). Sentences have 30 words on average.
+Text zipf_text(size_t size, uint32_t words, uint64_t seed) {
   Text text;
   text.counts.resize(words);
   Random random(seed);
@@ -64,7 +64,7 @@ std::vector<Pair> pairs_of(const Word2VecWindows& windows, uint64_t begin, uint6
 }
 
 TEST(Word2VecWindows, The_pairs_do_not_depend_on_how_the_text_is_cut) {
-  const Text text = made_text(5000, 50, 3);
+  const Text text = zipf_text(5000, 50, 3);
   for (const double subsample : {0.0, 0.01}) {
     const Word2VecWindows windows = text.windows(subsample, 5);
     const auto whole = pairs_of(windows, 0, 5000, 5000);
@@ -94,7 +94,7 @@ TEST(Word2VecWindows, A_window_never_passes_the_end_of_a_sentence) {
 }
 
 TEST(Word2VecWindows, Words_are_kept_as_often_as_the_published_rule_says) {
-  const Text text = made_text(400'000, 30, 5);
+  const Text text = zipf_text(400'000, 30, 5);
   const Word2VecWindows windows = text.windows(1e-2, 2);
   std::vector<double> kept(30);
   for (uint32_t epoch = 0; epoch < 3; ++epoch) {
@@ -117,8 +117,8 @@ TEST(Word2VecWindows, Words_are_kept_as_often_as_the_published_rule_says) {
   EXPECT_TRUE(thinned && whole);
 }
 
-TEST(Word2VecWindows, Each_size_of_window_up_to_the_largest_is_as_likely) {
-  const Text text = made_text(100'000, 30, 6);
+TEST(Word2VecWindows, All_window_sizes_up_to_the_maximum_are_equally_likely) {
+  const Text text = zipf_text(100'000, 30, 6);
   Block block;
   text.windows(0, 5).fill(block, 0, 0, 100'000, 512);
   std::map<uint32_t, double> times;
@@ -135,8 +135,8 @@ TEST(Word2VecWindows, Each_size_of_window_up_to_the_largest_is_as_likely) {
   EXPECT_LT(chi, 18.5);  // 4 degrees of freedom: exceeded once in a thousand
 }
 
-TEST(Word2VecWindows, Each_epoch_and_each_seed_draws_anew) {
-  const Text text = made_text(2000, 30, 7);
+TEST(Word2VecWindows, Subsampling_is_repeatable_but_differs_between_epochs_and_seeds) {
+  const Text text = zipf_text(2000, 30, 7);
   Block a, b, c, again;
   text.windows(1e-3, 5).fill(a, 0, 0, 2000, 100);
   text.windows(1e-3, 5).fill(again, 0, 0, 2000, 100);

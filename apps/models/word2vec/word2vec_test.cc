@@ -17,7 +17,7 @@
 namespace hemiola {
 namespace {
 
-using Two = std::array<uint32_t, 2>;
+using TwoWords = std::array<uint32_t, 2>;
 using Sharing = Word2VecOptions::Sharing;
 
 // Sentences of two topics: one has even words, the other odd ones. Words 0 and 1 are most frequent.
@@ -25,7 +25,7 @@ struct Topics {
   static constexpr uint32_t kWords = 60;
   std::vector<uint32_t> tokens;
   std::vector<uint64_t> ends, counts;
-  std::vector<Two> pairs;
+  std::vector<TwoWords> pairs;
   std::vector<float> scores;
 
   explicit Topics(size_t sentences) : counts(kWords) {
@@ -92,7 +92,7 @@ std::vector<float> rows_of(const LocalTables& tables, TableId table) {
   return out;
 }
 
-TEST(Word2Vec, Two_topics_come_apart_however_rows_are_reached_and_negatives_are_shared) {
+TEST(Word2Vec, Two_topics_are_separated_with_every_kind_of_row_access_and_negative_sharing) {
   const Topics topics(2500);
   for (const Sharing sharing : {Sharing::own, Sharing::window}) {
     auto options = small_options();
@@ -107,9 +107,10 @@ TEST(Word2Vec, Two_topics_come_apart_however_rows_are_reached_and_negatives_are_
         double loss = 0;
         for (uint32_t epoch = 0; epoch < 3; ++epoch) loss = train_pass(task, params, epoch);
         EXPECT_LT(std::abs(before), 0.2);
-        // Untrained vectors lose ln 2 for each of 6 products, in about 5 pairs for each word.
+        // Untrained vectors have a loss of ln 2 for each of the 6 dot products of a pair, and there
+        // are about 5 pairs for each word.
         EXPECT_LT(loss, 0.5 * 30 * std::log(2));
-        // Half of the pairs are alike, so the best possible rank correlation is 0.866.
+        // Half of the pairs share a topic, so the best possible rank correlation is 0.866.
         EXPECT_GT(metric(task, params, "topic"), 0.8);
         results[latched ? "latched" : "free"] = rows_of(tables, Word2VecTask::kInput);
         EXPECT_EQ(params.examples(), 3 * topics.tokens.size());
@@ -123,7 +124,7 @@ TEST(Word2Vec, Two_topics_come_apart_however_rows_are_reached_and_negatives_are_
   }
 }
 
-TEST(Word2Vec, Rows_by_pointer_are_trained_to_the_same_bits_as_rows_that_are_here) {
+TEST(Word2Vec, Access_to_rows_by_pointer_gives_the_same_bits_as_direct_access) {
   const Topics topics(300);
   auto options = small_options();
   options.subsample = 1e-2f;
@@ -139,7 +140,7 @@ TEST(Word2Vec, Rows_by_pointer_are_trained_to_the_same_bits_as_rows_that_are_her
   }
 }
 
-TEST(Word2Vec, Two_threads_that_latch_lose_nothing_that_matters) {
+TEST(Word2Vec, Two_threads_with_latches_still_separate_the_topics) {
   const Topics topics(2500);
   const Word2VecTask task(topics.data(), small_options());
   LocalTables tables(task.tables(), true);
@@ -171,7 +172,7 @@ TEST(Word2Vec, A_small_text_is_learnt_though_each_word_is_a_large_share_of_it) {
   EXPECT_LT(last, 0.9 * first);
 }
 
-// Notes what a run announces, and what it then asks for.
+// Records, for each step, the rows and samples that were announced and those that were requested.
 class Recorder : public LocalParameters {
  public:
   Recorder(LocalTables& tables, std::span<const SamplerSpec> samplers)
@@ -179,12 +180,12 @@ class Recorder : public LocalParameters {
 
   void rows(TableId table, std::span<const Key> keys, Access access,
             std::span<float*> out) override {
-    for (const Key key : keys) asked[steps()][table.value].push_back(key.value);
+    for (const Key key : keys) requested[steps()][table.value].push_back(key.value);
     LocalParameters::rows(table, keys, access, out);
   }
   void prefetch(TableId table, std::span<const Key> keys, uint32_t first, uint32_t last) override {
     EXPECT_EQ(last, first + 1);
-    for (const Key key : keys) said[steps() + first][table.value].push_back(key.value);
+    for (const Key key : keys) announced[steps() + first][table.value].push_back(key.value);
   }
   Samples prepare_sample(uint32_t sampler, uint32_t n, uint32_t first, uint32_t last) override {
     EXPECT_EQ(last, first + 1);
@@ -198,12 +199,12 @@ class Recorder : public LocalParameters {
   }
 
   using ByTable = std::map<uint32_t, std::vector<uint32_t>>;
-  std::map<size_t, ByTable> asked, said;
+  std::map<size_t, ByTable> requested, announced;
   std::map<size_t, std::vector<uint32_t>> draws;
   std::map<size_t, size_t> prepared, drawn;
 };
 
-TEST(Word2Vec, What_a_step_asks_for_was_said_and_what_it_draws_was_announced) {
+TEST(Word2Vec, The_rows_and_samples_that_a_step_uses_were_announced_in_advance) {
   const Topics topics(300);
   for (const Sharing sharing : {Sharing::own, Sharing::window}) {
     auto options = small_options();
@@ -214,20 +215,21 @@ TEST(Word2Vec, What_a_step_asks_for_was_said_and_what_it_draws_was_announced) {
     train_pass(task, params, 0);
     EXPECT_EQ(params.prepared, params.drawn);
     EXPECT_GT(params.steps(), 40u);
-    for (auto& [step, tables_asked] : params.asked) {
-      if (step == 0) continue;  // nobody could announce it
-      for (auto& [table, keys] : tables_asked) {
-        auto said = params.said[step][table];
+    for (auto& [step, requested_by_table] : params.requested) {
+      if (step == 0) continue;  // no earlier step could have announced its rows
+      for (auto& [table, keys] : requested_by_table) {
+        auto announced = params.announced[step][table];
         if (table == 1)
-          said.insert(said.end(), params.draws[step].begin(), params.draws[step].end());
-        const std::set<uint32_t> ahead(said.begin(), said.end()), now(keys.begin(), keys.end());
+          announced.insert(announced.end(), params.draws[step].begin(), params.draws[step].end());
+        const std::set<uint32_t> ahead(announced.begin(), announced.end()),
+            now(keys.begin(), keys.end());
         EXPECT_EQ(ahead, now) << "step " << step << ", table " << table;
       }
     }
   }
 }
 
-TEST(Word2Vec, Negatives_are_drawn_by_count_to_the_power_and_each_pair_has_its_own_or_its_windows) {
+TEST(Word2Vec, Negatives_follow_a_power_of_the_counts_and_are_drawn_per_pair_or_per_window) {
   const Topics topics(1000);
   auto options = small_options();
   options.power = 0.5f;
@@ -262,7 +264,7 @@ TEST(Word2Vec, Negatives_are_drawn_by_count_to_the_power_and_each_pair_has_its_o
   }
 }
 
-TEST(Word2Vec, The_rate_falls_in_a_straight_line_whoever_trains) {
+TEST(Word2Vec, The_learning_rate_falls_linearly_with_the_position_in_the_run) {
   const Topics topics(100);
   auto options = small_options();
   options.epochs = 4;
@@ -290,29 +292,29 @@ TEST(Word2Vec, Blocks_cover_the_text_and_there_are_enough_for_all_workers) {
   }
 }
 
-TEST(Word2Vec, Settings_and_texts_that_cannot_be_are_refused) {
+TEST(Word2Vec, Invalid_settings_and_texts_are_rejected) {
   const Topics topics(10);
-  const auto refuses = [&](auto&& change) {
+  const auto expect_rejected = [&](auto&& change) {
     Word2VecOptions options = small_options();
     Word2VecData data = topics.data();
     change(options, data);
     EXPECT_THROW(Word2VecTask(data, options), Error);
   };
-  refuses([](auto& o, auto&) { o.dim = 0; });
-  refuses([](auto& o, auto&) { o.window = 0; });
-  refuses([](auto& o, auto&) { o.window = 256; });
-  refuses([](auto& o, auto&) { o.negatives = 0; });
-  refuses([](auto& o, auto&) { o.negatives = 64; });
-  refuses([](auto& o, auto&) { o.rate = 0; });
-  refuses([](auto& o, auto&) { o.rate_end = 2; });
-  refuses([](auto& o, auto&) { o.subsample = -1; });
-  refuses([](auto& o, auto&) { o.batch = 0; });
-  refuses([](auto& o, auto&) { o.epochs = 0; });
-  refuses([](auto&, auto& d) { d.tokens = {}; });
-  refuses([](auto&, auto& d) { d.counts = d.counts.first(3); });
+  expect_rejected([](auto& o, auto&) { o.dim = 0; });
+  expect_rejected([](auto& o, auto&) { o.window = 0; });
+  expect_rejected([](auto& o, auto&) { o.window = 256; });
+  expect_rejected([](auto& o, auto&) { o.negatives = 0; });
+  expect_rejected([](auto& o, auto&) { o.negatives = 64; });
+  expect_rejected([](auto& o, auto&) { o.rate = 0; });
+  expect_rejected([](auto& o, auto&) { o.rate_end = 2; });
+  expect_rejected([](auto& o, auto&) { o.subsample = -1; });
+  expect_rejected([](auto& o, auto&) { o.batch = 0; });
+  expect_rejected([](auto& o, auto&) { o.epochs = 0; });
+  expect_rejected([](auto&, auto& d) { d.tokens = {}; });
+  expect_rejected([](auto&, auto& d) { d.counts = d.counts.first(3); });
 }
 
-TEST(Word2Vec, A_rate_that_is_far_too_high_is_an_error_that_says_so) {
+TEST(Word2Vec, A_far_too_high_learning_rate_causes_an_error_that_names_the_setting) {
   const Topics topics(300);
   auto options = small_options();
   options.rate = 1e30f;

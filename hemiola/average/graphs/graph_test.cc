@@ -10,10 +10,11 @@
 namespace hemiola {
 namespace {
 
-const char* const kAll[] = {"ring",      "torus", "exponential", "one-peer", "random(3)",
-                            "random(4)", "star",  "tree",        "complete", "expander(3)"};
+const char* const kAllTopologies[] = {"ring",      "torus",      "exponential", "one-peer",
+                                      "random(3)", "random(4)",  "star",        "tree",
+                                      "complete",  "expander(3)"};
 
-Graph base(const char* text, uint32_t n) { return base_graph(parse_topology(text), n, 11); }
+Graph named_graph(const char* text, uint32_t n) { return base_graph(parse_topology(text), n, 11); }
 
 using Matrix = std::vector<std::vector<double>>;
 
@@ -44,10 +45,10 @@ void expect_doubly_stochastic(const Matrix& w) {
 }
 
 TEST(Graph, Metropolis_weights_are_symmetric_and_doubly_stochastic) {
-  for (const char* text : kAll) {
+  for (const char* text : kAllTopologies) {
     for (const uint32_t n : {1, 2, 3, 4, 9, 16, 21}) {
       SCOPED_TRACE(std::string(text) + " of " + std::to_string(n));
-      const Graph graph = base(text, n);
+      const Graph graph = named_graph(text, n);
       std::vector<std::vector<uint8_t>> used;
       for (uint32_t i = 0; i < n; ++i) used.emplace_back(graph.neighbours[i].size(), 1);
       expect_doubly_stochastic(matrix_of(graph, used));
@@ -55,8 +56,10 @@ TEST(Graph, Metropolis_weights_are_symmetric_and_doubly_stochastic) {
   }
 }
 
-// Draws which edges are used: for each edge, or for each end, so that ends disagree.
-std::vector<std::vector<uint8_t>> some_used(const Graph& graph, bool agreed, uint64_t seed) {
+// Chooses at random which edges are used. Unless `agreed` is set, each end of an edge chooses
+// independently, so the two ends may disagree.
+std::vector<std::vector<uint8_t>> random_used_edges(const Graph& graph, bool agreed,
+                                                    uint64_t seed) {
   std::vector<std::vector<uint8_t>> used(graph.size());
   for (uint32_t i = 0; i < graph.size(); ++i) {
     for (const uint32_t j : graph.neighbours[i]) {
@@ -67,19 +70,19 @@ std::vector<std::vector<uint8_t>> some_used(const Graph& graph, bool agreed, uin
   return used;
 }
 
-TEST(Graph, Any_symmetric_part_of_the_edges_keeps_the_weights_doubly_stochastic) {
-  for (const char* text : kAll) {
-    const Graph graph = base(text, 17);
+TEST(Graph, Any_subset_of_the_edges_on_which_both_ends_agree_gives_doubly_stochastic_weights) {
+  for (const char* text : kAllTopologies) {
+    const Graph graph = named_graph(text, 17);
     for (uint64_t seed = 0; seed < 20; ++seed) {
-      expect_doubly_stochastic(matrix_of(graph, some_used(graph, true, seed)));
+      expect_doubly_stochastic(matrix_of(graph, random_used_edges(graph, true, seed)));
     }
   }
 }
 
-TEST(Graph, Ends_that_disagree_on_their_edge_lose_the_column_sums) {
-  const Graph graph = base("random(4)", 17);
+TEST(Graph, Columns_do_not_sum_to_one_if_the_ends_of_an_edge_disagree_on_its_use) {
+  const Graph graph = named_graph("random(4)", 17);
   double worst = 0;
-  const Matrix w = matrix_of(graph, some_used(graph, false, 1));
+  const Matrix w = matrix_of(graph, random_used_edges(graph, false, 1));
   for (size_t j = 0; j < w.size(); ++j) {
     double column = 0;
     for (const auto& row : w) column += row[j];
@@ -96,14 +99,14 @@ uint32_t diameter(const Graph& graph) {
   return longest;
 }
 
-TEST(Graph, Hops_and_the_diameter_are_those_known_of_each_shape) {
-  EXPECT_EQ(hops_from(base("ring", 7), 2), (std::vector<uint32_t>{2, 1, 0, 1, 2, 3, 3}));
-  EXPECT_EQ(diameter(base("ring", 9)), 4u);
-  EXPECT_EQ(diameter(base("torus", 16)), 4u);
-  EXPECT_EQ(diameter(base("star", 9)), 2u);
-  EXPECT_EQ(diameter(base("complete", 9)), 1u);
-  EXPECT_EQ(diameter(base("tree", 15)), 6u);
-  EXPECT_EQ(diameter(base("ring", 1)), 0u);
+TEST(Graph, Hop_counts_and_diameters_match_the_known_values_for_each_topology) {
+  EXPECT_EQ(hops_from(named_graph("ring", 7), 2), (std::vector<uint32_t>{2, 1, 0, 1, 2, 3, 3}));
+  EXPECT_EQ(diameter(named_graph("ring", 9)), 4u);
+  EXPECT_EQ(diameter(named_graph("torus", 16)), 4u);
+  EXPECT_EQ(diameter(named_graph("star", 9)), 2u);
+  EXPECT_EQ(diameter(named_graph("complete", 9)), 1u);
+  EXPECT_EQ(diameter(named_graph("tree", 15)), 6u);
+  EXPECT_EQ(diameter(named_graph("ring", 1)), 0u);
 }
 
 TEST(Graph, A_graph_in_two_parts_is_not_connected) {
@@ -113,19 +116,19 @@ TEST(Graph, A_graph_in_two_parts_is_not_connected) {
   EXPECT_TRUE(connected(graph_of_edges(4, {{0, 1}, {2, 3}, {1, 3}})));
 }
 
-TEST(Graph, Loops_and_double_edges_are_left_out) {
+TEST(Graph, Self_loops_and_duplicate_edges_are_ignored) {
   const Graph graph = graph_of_edges(3, {{0, 1}, {1, 0}, {0, 1}, {2, 2}});
   EXPECT_EQ(edges_of(graph), (std::vector<Edge>{{0, 1}}));
-  const Graph arrows = graph_of_edges(3, {{0, 1}, {1, 0}, {2, 1}}, true);
-  EXPECT_EQ(edges_of(arrows), (std::vector<Edge>{{0, 1}, {1, 0}, {2, 1}}));
-  EXPECT_EQ(in_lists(arrows), (std::vector<std::vector<uint32_t>>{{1}, {0, 2}, {}}));
-  EXPECT_EQ(arrows.neighbours, (std::vector<std::vector<uint32_t>>{{1}, {0, 2}, {1}}));
+  const Graph directed_graph = graph_of_edges(3, {{0, 1}, {1, 0}, {2, 1}}, true);
+  EXPECT_EQ(edges_of(directed_graph), (std::vector<Edge>{{0, 1}, {1, 0}, {2, 1}}));
+  EXPECT_EQ(in_lists(directed_graph), (std::vector<std::vector<uint32_t>>{{1}, {0, 2}, {}}));
+  EXPECT_EQ(directed_graph.neighbours, (std::vector<std::vector<uint32_t>>{{1}, {0, 2}, {1}}));
 }
 
-TEST(Graph, A_spanning_tree_keeps_all_at_their_distance_from_worker_0) {
-  for (const char* text : kAll) {
+TEST(Graph, A_spanning_tree_preserves_the_distance_of_every_worker_from_worker_0) {
+  for (const char* text : kAllTopologies) {
     for (const uint32_t n : {1, 2, 3, 10, 25}) {
-      const Graph graph = base(text, n);
+      const Graph graph = named_graph(text, n);
       const Graph tree = spanning_tree(graph);
       EXPECT_EQ(edges_of(tree).size(), n - 1) << text;
       EXPECT_TRUE(connected(tree));
@@ -139,20 +142,21 @@ TEST(Graph, A_spanning_tree_keeps_all_at_their_distance_from_worker_0) {
   }
 }
 
-TEST(Graph, The_contraction_is_the_one_that_the_spectrum_gives) {
+TEST(Graph, The_contraction_equals_the_magnitude_of_the_second_largest_eigenvalue) {
   const double pi = std::acos(-1.0);
-  EXPECT_NEAR(contraction_of(base("ring", 12)), (1 + 2 * std::cos(2 * pi / 12)) / 3, 1e-3);
-  EXPECT_NEAR(contraction_of(base("complete", 8)), 0, 1e-9);
-  EXPECT_NEAR(contraction_of(base("star", 5)), 4.0 / 5, 1e-3);
-  // A torus of 4 x 4, weights 1/5: (1 + 2 + 2 cos(pi / 2)) / 5.
-  EXPECT_NEAR(contraction_of(base("torus", 16)), 0.6, 1e-3);
-  EXPECT_EQ(contraction_of(base("ring", 1)), 0);
+  EXPECT_NEAR(contraction_of(named_graph("ring", 12)), (1 + 2 * std::cos(2 * pi / 12)) / 3, 1e-3);
+  EXPECT_NEAR(contraction_of(named_graph("complete", 8)), 0, 1e-9);
+  EXPECT_NEAR(contraction_of(named_graph("star", 5)), 4.0 / 5, 1e-3);
+  // On a 4 x 4 torus all weights are 1/5, so the eigenvalue is (1 + 2 + 2 cos(pi / 2)) / 5.
+  EXPECT_NEAR(contraction_of(named_graph("torus", 16)), 0.6, 1e-3);
+  EXPECT_EQ(contraction_of(named_graph("ring", 1)), 0);
 }
 
-// V(k+1) <= rho^2 V(k), and the sum stays.
-TEST(Graph, Mixing_shrinks_the_distance_by_no_less_than_the_contraction) {
-  for (const char* text : kAll) {
-    const Graph graph = base(text, 18);
+// Checks V(k+1) <= rho^2 V(k), where V(k) is the squared distance from the initial mean after k
+// rounds.
+TEST(Graph, Mixing_multiplies_the_distance_from_the_mean_by_at_most_the_contraction) {
+  for (const char* text : kAllTopologies) {
+    const Graph graph = named_graph(text, 18);
     const double rho = contraction_of(graph) * 1.001 + 1e-9;
     Random random(2);
     std::vector<double> x(18);

@@ -10,10 +10,11 @@
 namespace hemiola {
 namespace {
 
-const char* const kTexts[] = {"ring",      "torus", "exponential", "one-peer", "random(3)",
-                              "random(4)", "star",  "tree",        "complete", "expander(3)"};
+const char* const kTopologyTexts[] = {"ring",      "torus",      "exponential", "one-peer",
+                                      "random(3)", "random(4)",  "star",        "tree",
+                                      "complete",  "expander(3)"};
 
-std::string complaint(auto&& call) {
+std::string message_thrown_by(auto&& call) {
   try {
     call();
   } catch (const Error& error) {
@@ -23,26 +24,26 @@ std::string complaint(auto&& call) {
 }
 
 TEST(Topology, Every_name_is_read_and_written_back) {
-  for (const char* text : kTexts) EXPECT_EQ(parse_topology(text).text(), text);
+  for (const char* text : kTopologyTexts) EXPECT_EQ(parse_topology(text).text(), text);
   EXPECT_EQ(parse_topology("file(a b/c.txt)").path, "a b/c.txt");
   EXPECT_EQ(parse_topology("file(a b/c.txt)").text(), "file(a b/c.txt)");
 }
 
-TEST(Topology, A_name_that_is_wrong_is_answered_with_those_that_are_right) {
+TEST(Topology, An_invalid_name_is_rejected_with_the_valid_choices) {
   for (const char* text : {"", "rings", "ring(3)", "torus()", "file()", "file", "star(", "(3)"}) {
-    const std::string said = complaint([&] { parse_topology(text); });
-    EXPECT_NE(said.find("`" + std::string(text) + "`"), said.npos) << said;
-    EXPECT_NE(said.find("one-peer, random(N), complete"), said.npos) << said;
+    const std::string message = message_thrown_by([&] { parse_topology(text); });
+    EXPECT_NE(message.find("`" + std::string(text) + "`"), message.npos) << message;
+    EXPECT_NE(message.find("one-peer, random(N), complete"), message.npos) << message;
   }
   for (const char* text : {"random", "random()", "random(1)", "random(x)", "random(4", "random(-2)",
                            "random(4)x", "expander(2)", "expander(1001)", "random(4.5)"}) {
-    const std::string said = complaint([&] { parse_topology(text); });
-    EXPECT_NE(said.find("must be a whole number from"), said.npos) << said;
+    const std::string message = message_thrown_by([&] { parse_topology(text); });
+    EXPECT_NE(message.find("must be a whole number from"), message.npos) << message;
   }
 }
 
 TEST(Topology, Every_graph_is_connected_symmetric_and_the_same_each_time) {
-  for (const char* text : kTexts) {
+  for (const char* text : kTopologyTexts) {
     const Topology topology = parse_topology(text);
     for (const uint32_t n : {1, 2, 3, 4, 5, 6, 7, 8, 12, 13, 16, 29, 64}) {
       SCOPED_TRACE(std::string(text) + " of " + std::to_string(n));
@@ -68,7 +69,7 @@ TEST(Topology, Every_graph_is_connected_symmetric_and_the_same_each_time) {
   }
 }
 
-TEST(Topology, Degrees_are_those_of_the_shape) {
+TEST(Topology, Each_topology_has_the_expected_degrees) {
   const auto degrees = [](const char* text, uint32_t n) {
     std::vector<size_t> all;
     for (const auto& neighbours : graph_of(parse_topology(text), n, 0, 1).neighbours)
@@ -77,14 +78,14 @@ TEST(Topology, Degrees_are_those_of_the_shape) {
   };
   EXPECT_EQ(degrees("ring", 6), std::vector<size_t>(6, 2));
   EXPECT_EQ(degrees("torus", 12), std::vector<size_t>(12, 4));
-  EXPECT_EQ(degrees("torus", 7), std::vector<size_t>(7, 2));  // prime: a ring
+  EXPECT_EQ(degrees("torus", 7), std::vector<size_t>(7, 2));  // a ring, because 7 is prime
   EXPECT_EQ(degrees("complete", 5), std::vector<size_t>(5, 4));
   EXPECT_EQ(degrees("star", 4), (std::vector<size_t>{3, 1, 1, 1}));
   EXPECT_EQ(degrees("tree", 6), (std::vector<size_t>{2, 3, 2, 1, 1, 1}));
   EXPECT_EQ(degrees("random(5)", 20), std::vector<size_t>(20, 5));
   EXPECT_EQ(degrees("random(2)", 9), std::vector<size_t>(9, 2));
   EXPECT_EQ(degrees("expander(4)", 20), std::vector<size_t>(20, 4));
-  EXPECT_EQ(degrees("random(6)", 5), std::vector<size_t>(5, 4));  // complete
+  EXPECT_EQ(degrees("random(6)", 5), std::vector<size_t>(5, 4));  // the complete graph
 }
 
 TEST(Topology, With_an_odd_sum_of_degrees_one_worker_has_a_neighbour_fewer) {
@@ -138,7 +139,7 @@ TEST(Topology, Exponential_sends_to_all_powers_of_two_ahead) {
   EXPECT_EQ(in_lists(graph)[0], (std::vector<uint32_t>{2, 6, 8, 9}));
 }
 
-TEST(Topology, One_peer_has_the_exact_mean_after_as_many_rounds_as_powers) {
+TEST(Topology, One_peer_reaches_the_exact_mean_after_log2_n_rounds) {
   const Topology topology = parse_topology("one-peer");
   for (const uint32_t n : {2u, 4u, 8u, 32u}) {
     std::vector<double> x(n);
@@ -163,34 +164,34 @@ TEST(Topology, One_peer_has_the_exact_mean_after_as_many_rounds_as_powers) {
   EXPECT_EQ(period_of(parse_topology("ring"), 9), 1u);
 }
 
-TEST(Topology, Edges_are_read_with_blank_lines_and_remarks) {
+TEST(Topology, An_edge_file_may_contain_blank_lines_and_comments) {
   const auto edges = parse_edges("# my machines\n0 1\n\n 1\t2  # the slow link\r\n2 0", "net.txt");
   EXPECT_EQ(edges, (std::vector<Edge>{{0, 1}, {1, 2}, {2, 0}}));
   EXPECT_TRUE(parse_edges("", "net.txt").empty());
 }
 
-TEST(Topology, A_bad_line_is_named_with_what_is_wrong) {
-  const auto said = [](const char* text) {
-    return complaint([&] { parse_edges(text, "net.txt"); });
+TEST(Topology, An_invalid_line_is_reported_with_its_number_and_the_reason) {
+  const auto error_for = [](const char* text) {
+    return message_thrown_by([&] { parse_edges(text, "net.txt"); });
   };
-  EXPECT_EQ(said("0 1\n1 x\n"),
+  EXPECT_EQ(error_for("0 1\n1 x\n"),
             "net.txt:2: `x` is not the number of a worker; a line has two, as in `0 1`");
-  EXPECT_EQ(said("0 1\n\n1 2 3"),
+  EXPECT_EQ(error_for("0 1\n\n1 2 3"),
             "net.txt:3: an edge is two numbers of workers, as in `0 1`, and here are 3 words");
-  EXPECT_EQ(said("4 4"), "net.txt:1: worker 4 needs no edge to itself; take the line out");
-  EXPECT_NE(said("-1 2"), "no complaint");
-  EXPECT_NE(said("7"), "no complaint");
-  EXPECT_NE(said("0 99999999999"), "no complaint");
+  EXPECT_EQ(error_for("4 4"), "net.txt:1: worker 4 needs no edge to itself; take the line out");
+  EXPECT_NE(error_for("-1 2"), "no complaint");
+  EXPECT_NE(error_for("7"), "no complaint");
+  EXPECT_NE(error_for("0 99999999999"), "no complaint");
 }
 
-TEST(Topology, A_file_must_fit_the_job) {
+TEST(Topology, An_edge_file_must_connect_all_workers_of_the_job_and_name_no_others) {
   Topology topology = parse_topology("file(net.txt)");
   topology.edges = {{0, 1}, {1, 2}, {3, 4}};
-  EXPECT_EQ(complaint([&] { graph_of(topology, 4, 0, 0); }),
+  EXPECT_EQ(message_thrown_by([&] { graph_of(topology, 4, 0, 0); }),
             "the graph of net.txt names worker 4, but this job has workers 0 to 3: take its edges "
             "out or start more workers");
   EXPECT_EQ(
-      complaint([&] { graph_of(topology, 5, 0, 0); }),
+      message_thrown_by([&] { graph_of(topology, 5, 0, 0); }),
       "in the graph of net.txt there is no way from worker 0 to worker 3: add an edge between "
       "their parts");
   topology.edges.push_back({0, 4});

@@ -9,7 +9,7 @@ namespace {
 
 using Members = std::vector<uint32_t>;
 
-TEST(GroupMeetings, Two_halves_that_take_turns_are_apart_until_one_comes_over) {
+TEST(GroupMeetings, Two_halves_that_take_turns_are_apart_until_a_round_includes_both) {
   GroupMeetings meetings(4);
   EXPECT_FALSE(meetings.apart(Members{0, 2}));
   meetings.met(Members{0, 2});
@@ -31,7 +31,7 @@ TEST(GroupMeetings, A_slow_member_is_not_waited_for) {
   }
 }
 
-TEST(GroupMeetings, Halves_that_part_while_one_is_silent_are_brought_together_again) {
+TEST(GroupMeetings, Halves_that_split_while_a_member_is_absent_are_repeatedly_reunited) {
   GroupMeetings meetings(5);
   int apart = 0;
   for (int round = 0; round < 1000; ++round) {
@@ -46,8 +46,8 @@ TEST(GroupMeetings, Halves_that_part_while_one_is_silent_are_brought_together_ag
   EXPECT_GE(apart, 1000 / (5 * 4) - 1);
 }
 
-// More than half of a group always meets somebody of the round before.
-TEST(GroupMeetings, More_than_half_are_never_apart) {
+// A majority always includes a member of the majority that took part in the previous round.
+TEST(GroupMeetings, A_majority_of_the_group_is_never_apart) {
   Random random(5);
   for (uint32_t n = 1; n <= 9; ++n) {
     GroupMeetings meetings(n);

@@ -10,7 +10,7 @@
 namespace hemiola {
 namespace {
 
-TEST(GroupPlan, Groups_are_as_few_as_can_be_and_their_sizes_differ_by_at_most_one) {
+TEST(GroupPlan, There_are_as_few_groups_as_possible_and_their_sizes_differ_by_at_most_one) {
   for (uint32_t n = 1; n <= 40; ++n) {
     for (uint32_t m = 1; m <= 12; ++m) {
       const GroupPlan plan = first_plan(n, m);
@@ -27,13 +27,13 @@ TEST(GroupPlan, Groups_are_as_few_as_can_be_and_their_sizes_differ_by_at_most_on
   }
 }
 
-TEST(GroupPlan, Workers_that_follow_each_other_stand_together_at_first) {
+TEST(GroupPlan, The_first_plan_groups_consecutive_workers) {
   EXPECT_EQ(first_plan(5, 3).groups, (Groups{{0, 1}, {2, 3, 4}}));
   EXPECT_EQ(first_plan(5, 3).group_of(WorkerId{3}), 1u);
   EXPECT_EQ(first_plan(5, 3).controller(1), WorkerId{2});
 }
 
-TEST(GroupPlan, By_speed_equally_fast_workers_stand_together) {
+TEST(GroupPlan, A_plan_by_speed_groups_equally_fast_workers) {
   const std::vector<double> seconds{1, 6, 1, 6, 1, 6, 1, 6};
   const GroupPlan plan = plan_by_speed(first_plan(8, 4), seconds, 3);
   EXPECT_EQ(plan.number, 1u);
@@ -41,7 +41,7 @@ TEST(GroupPlan, By_speed_equally_fast_workers_stand_together) {
   EXPECT_EQ(plan, plan_by_speed(first_plan(8, 4), seconds, 3));
 }
 
-TEST(GroupPlan, By_speed_is_a_plan_of_the_same_sizes_whatever_the_speeds) {
+TEST(GroupPlan, A_plan_by_speed_is_valid_and_keeps_the_group_sizes_for_any_speeds) {
   Random random(1);
   for (uint32_t n = 1; n <= 30; ++n) {
     GroupPlan plan = first_plan(n, 1 + n % 5);
@@ -59,7 +59,7 @@ TEST(GroupPlan, By_speed_is_a_plan_of_the_same_sizes_whatever_the_speeds) {
   }
 }
 
-TEST(GroupPlan, A_plan_that_leaves_somebody_out_or_takes_one_twice_is_none) {
+TEST(GroupPlan, A_plan_is_valid_only_if_each_worker_is_in_exactly_one_sorted_nonempty_group) {
   EXPECT_TRUE(valid_plan({0, {{0, 2}, {1}}}, 3));
   EXPECT_FALSE(valid_plan({0, {{0, 2}}}, 3));
   EXPECT_FALSE(valid_plan({0, {{0, 1}, {1, 2}}}, 3));
@@ -68,7 +68,7 @@ TEST(GroupPlan, A_plan_that_leaves_somebody_out_or_takes_one_twice_is_none) {
   EXPECT_FALSE(valid_plan({0, {{1, 0}, {2}}}, 3));
 }
 
-TEST(GroupPlan, Steps_per_second_count_the_last_one_that_is_waited_for) {
+TEST(GroupPlan, Steps_per_second_depend_on_the_slowest_member_that_is_waited_for) {
   const GroupPlan plan = first_plan(4, 4);
   const std::vector<double> seconds{1, 1, 1, 4};
   EXPECT_DOUBLE_EQ(steps_per_second(plan, 4, seconds), 1);
@@ -89,7 +89,7 @@ TEST(GroupPlan, Workers_are_regrouped_only_when_it_is_worth_it) {
   EXPECT_EQ(unknown.reason, "not all speeds are known");
 }
 
-TEST(GroupPlan, A_round_closes_for_a_reason) {
+TEST(GroupPlan, The_decision_to_close_a_round_and_its_reason_follow_from_the_group_state) {
   struct Case {
     GroupState state;
     bool close;
@@ -126,7 +126,7 @@ TEST(GroupPlan, A_round_closes_for_a_reason) {
   }
 }
 
-TEST(GroupPlan, Partners_of_a_round_have_each_other) {
+TEST(GroupPlan, Trade_partners_are_mutual) {
   for (uint32_t groups = 1; groups <= 9; ++groups) {
     for (uint64_t round = 0; round < 20; ++round) {
       for (uint32_t g = 0; g < groups; ++g) {
@@ -137,7 +137,7 @@ TEST(GroupPlan, Partners_of_a_round_have_each_other) {
   }
 }
 
-TEST(GroupPlan, At_most_one_group_has_no_partner_and_in_time_all_meet) {
+TEST(GroupPlan, At_most_one_group_has_no_partner_and_all_pairs_of_groups_eventually_trade) {
   for (const uint32_t groups : {1u, 7u, 8u}) {
     std::set<std::pair<uint32_t, uint32_t>> met;
     for (uint64_t round = 0; round < 100; ++round) {
@@ -153,7 +153,7 @@ TEST(GroupPlan, At_most_one_group_has_no_partner_and_in_time_all_meet) {
   }
 }
 
-TEST(GroupPlan, Blocks_follow_each_other_and_are_all_of_the_values) {
+TEST(GroupPlan, Blocks_are_contiguous_and_cover_all_values) {
   for (size_t values = 1; values < 50; ++values) {
     for (size_t parts = 1; parts < 12; ++parts) {
       size_t at = 0;

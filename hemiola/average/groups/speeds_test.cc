@@ -27,13 +27,13 @@ TEST(GroupSpeeds, A_report_of_an_older_plan_changes_nothing) {
   ASSERT_EQ(speeds.plan().number, 1u);
   EXPECT_FALSE(speeds.report(0, times({{0, 5}, {1, 1}, {2, 1}, {3, 5}})));
   EXPECT_EQ(speeds.plan().number, 1u);
-  // All speeds must be measured again, and these are not all.
+  // After regrouping, all speeds must be measured again. That of worker 3 is still missing.
   EXPECT_FALSE(speeds.report(1, times({{0, 5}, {1, 5}, {2, 1}})));
   EXPECT_TRUE(speeds.report(1, times({{3, 1}})));
   EXPECT_EQ(speeds.plan().groups, (Groups{{2, 3}, {0, 1}}));
 }
 
-TEST(GroupSpeeds, A_speed_that_cannot_be_is_refused) {
+TEST(GroupSpeeds, An_invalid_step_time_or_an_unknown_worker_is_rejected) {
   GroupSpeeds speeds(first_plan(4, 2), 2, 1);
   EXPECT_THROW(speeds.report(0, times({{4, 1}})), std::runtime_error);
   EXPECT_THROW(speeds.report(0, times({{0, -1}})), std::runtime_error);

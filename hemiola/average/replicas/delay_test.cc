@@ -7,7 +7,7 @@
 namespace hemiola {
 namespace {
 
-TEST(DelayRule, A_late_step_counts_in_inverse_proportion_to_its_delay_or_not_at_all) {
+TEST(DelayRule, The_weight_of_a_delayed_step_follows_the_fixed_adaptive_or_drop_rule) {
   const DelayRule fixed = parse_delay("fixed"), adaptive = parse_delay("adaptive");
   for (const uint32_t delay : {0u, 1u, 7u, 1000u}) EXPECT_EQ(fixed.weight(delay, 2), 1);
   EXPECT_EQ(adaptive.weight(0, 2), 1);
@@ -19,7 +19,7 @@ TEST(DelayRule, A_late_step_counts_in_inverse_proportion_to_its_delay_or_not_at_
   EXPECT_EQ(drop.weight(6, 2), 0);
 }
 
-TEST(DelayRule, What_is_written_wrongly_is_refused) {
+TEST(DelayRule, Valid_rules_are_parsed_and_invalid_ones_are_rejected) {
   for (const char* text : {"fixed", "adaptive", "drop(12)"}) {
     EXPECT_EQ(parse_delay(text).name(), text);
   }
@@ -40,13 +40,13 @@ TEST(DelayHistogram, Quantiles_are_at_most_an_eighth_too_large) {
     EXPECT_GE(found, exact);
     EXPECT_LE(found, exact * 1.126);
   }
-  DelayHistogram long_ones;
-  for (const uint32_t d : {16u, 17u, 100'000u, UINT32_MAX}) long_ones.add(d);
-  EXPECT_EQ(long_ones.quantile(0.25), 17u);
-  EXPECT_GE(long_ones.quantile(0.75), 100'000u);
+  DelayHistogram long_delays;
+  for (const uint32_t d : {16u, 17u, 100'000u, UINT32_MAX}) long_delays.add(d);
+  EXPECT_EQ(long_delays.quantile(0.25), 17u);
+  EXPECT_GE(long_delays.quantile(0.75), 100'000u);
 }
 
-TEST(DelayHistogram, The_sum_of_packed_ones_is_that_of_all) {
+TEST(DelayHistogram, Unpacking_the_sum_of_packed_histograms_gives_the_combined_histogram) {
   DelayHistogram a, b, both;
   for (uint32_t d = 0; d < 300; ++d) {
     (d % 3 ? a : b).add(d * 7);

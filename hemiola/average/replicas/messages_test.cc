@@ -5,7 +5,7 @@
 namespace hemiola {
 namespace {
 
-TEST(WorkerMessage, A_message_that_cannot_be_is_refused) {
+TEST(WorkerMessage, A_truncated_or_misaddressed_message_is_rejected) {
   const auto read = [](uint32_t from, uint32_t to, size_t bytes = sizeof(PeerHead) + 4) {
     const Bytes body = with_floats(PeerHead{WorkerId{from}, WorkerId{to}}, std::vector{7.0f});
     return PeerMessage::of({NodeId{0}, NodeId{1}, Generation{1}, Kind::mix, body.slice(0, bytes)},
@@ -13,7 +13,7 @@ TEST(WorkerMessage, A_message_that_cannot_be_is_refused) {
   };
   EXPECT_EQ(floats_of(read(0, 1).tail)[0], 7);
   EXPECT_THROW(read(0, 1, sizeof(PeerHead) - 1), std::runtime_error);
-  EXPECT_THROW(read(0, 5), std::runtime_error);  // to nobody
+  EXPECT_THROW(read(0, 5), std::runtime_error);  // to a worker that does not exist
   EXPECT_THROW(read(0, 0), std::runtime_error);  // to a worker of another node
   EXPECT_THROW(read(1, 1), std::runtime_error);  // not from a worker of the sender
 }

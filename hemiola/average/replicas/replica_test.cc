@@ -48,7 +48,7 @@ TEST(ReplicaLayout, Rows_without_gaps_are_one_run) {
   EXPECT_TRUE(ReplicaLayout(tables).plain());
 }
 
-TEST(Replica, What_the_worker_changed_is_added_to_what_others_changed_meanwhile) {
+TEST(Replica, The_changes_of_the_worker_are_added_to_concurrent_changes_of_the_values) {
   const std::vector<TableSpec> tables{spec(2, 6, 3, 1.5f)};
   const ReplicaLayout layout(tables);
   Replica replica(layout, true);
@@ -67,7 +67,7 @@ TEST(Replica, What_the_worker_changed_is_added_to_what_others_changed_meanwhile)
   EXPECT_EQ(replica.values()[3], 13.5f) << "nothing is added twice";
 }
 
-TEST(Replica, A_step_may_count_for_more_and_a_model_be_a_share_of_the_values) {
+TEST(Replica, Changes_can_be_scaled_and_the_rows_can_be_updated_with_a_blend) {
   const std::vector<TableSpec> tables{spec(1, 2, 0)};
   const ReplicaLayout layout(tables);
   Replica replica(layout, true);
@@ -83,7 +83,7 @@ TEST(Replica, A_step_may_count_for_more_and_a_model_be_a_share_of_the_values) {
   EXPECT_EQ(replica.rows()[0], 4.75f) << "the worker had continued from 1.5";
 }
 
-TEST(Replica, Values_are_the_rows_themselves_where_that_can_be) {
+TEST(Replica, Values_share_the_memory_of_the_rows_only_if_the_layout_is_plain) {
   const std::vector<TableSpec> plain{spec(4, 16, 0)}, gaps{spec(4, 20, 10)};
   const ReplicaLayout layout(plain), other(gaps);
   Replica same(layout, false), packed(other, false);
@@ -94,22 +94,23 @@ TEST(Replica, Values_are_the_rows_themselves_where_that_can_be) {
   EXPECT_EQ(packed.values()[0], 7.0f);
 }
 
-TEST(Replica, One_bit_anywhere_changes_the_fingerprint) {
+TEST(Replica, Changing_the_last_bit_of_any_value_changes_the_fingerprint) {
   for (const size_t n : {1u, 2u, 7u, 100u}) {
     std::vector<float> values(n, 0.5f);
-    const uint64_t print = fingerprint_of(values);
-    EXPECT_EQ(fingerprint_of(std::vector<float>(n, 0.5f)), print);
-    EXPECT_NE(fingerprint_of(std::vector<float>(n + 1, 0.5f)), print);
+    const uint64_t fingerprint = fingerprint_of(values);
+    EXPECT_EQ(fingerprint_of(std::vector<float>(n, 0.5f)), fingerprint);
+    EXPECT_NE(fingerprint_of(std::vector<float>(n + 1, 0.5f)), fingerprint);
     for (float& v : values) {
       const float before = v;
       v = std::nextafter(v, 1.0f);
-      EXPECT_NE(fingerprint_of(values) >> 11, print >> 11) << "as it goes through a sum of doubles";
+      EXPECT_NE(fingerprint_of(values) >> 11, fingerprint >> 11)
+          << "the top 53 bits must differ, because only they fit in a double";
       v = before;
     }
   }
 }
 
-TEST(ReplicaSet, A_model_without_numbers_is_refused) {
+TEST(ReplicaSet, A_model_without_parameters_is_rejected) {
   EXPECT_THROW(ReplicaSet(std::vector<TableSpec>{}, Place{}, {}), Error);
 }
 

@@ -7,7 +7,7 @@
 namespace hemiola {
 namespace {
 
-TEST(AverageRule, A_name_is_read_back) {
+TEST(AverageRule, A_parsed_rule_is_written_back_in_its_canonical_form) {
   for (const char* text :
        {"allreduce", "merge", "local(8)", "outer(500)", "groups(4, 3)", "groups(4, 4)", "gossip",
         "gossip(2)", "pushsum(4)", "consensus", "backup_workers"}) {
@@ -18,13 +18,13 @@ TEST(AverageRule, A_name_is_read_back) {
   EXPECT_EQ(parse_average("groups(5)").enough, 5u);
 }
 
-TEST(AverageRule, Schemes_of_tables_are_none_of_these) {
+TEST(AverageRule, Table_schemes_and_malformed_names_are_not_averaging_rules) {
   for (const char* text : {"bsp", "ssp(3)", "async", "shared", "", "("}) {
     EXPECT_FALSE(names_average(text)) << text;
   }
 }
 
-TEST(AverageRule, What_cannot_be_is_refused_with_what_would_be_right) {
+TEST(AverageRule, An_invalid_rule_is_rejected_with_the_correct_syntax) {
   for (const char* text :
        {"outer", "local()", "local(0)", "local(x)", "local(3", "outer(1,2)", "groups()",
         "groups(3,4)", "groups(4,1)", "groups(4,0)", "allreduce(2)", "backup_workers(tree)",

@@ -14,21 +14,21 @@ namespace {
 struct Rules {
   Graph graph, tree;
   std::vector<TreeRule> rules;
-  std::deque<std::pair<uint32_t, Note>> under_way;  // by sender
+  std::deque<std::pair<uint32_t, Note>> in_flight;  // each with its sender
 
   explicit Rules(Graph g) : graph(std::move(g)), tree(spanning_tree(graph)) {
     for (uint32_t w = 0; w < graph.size(); ++w) rules.emplace_back(graph, tree, w);
   }
   void deliver() {
-    for (gather(); !under_way.empty(); gather()) {
-      const auto [from, note] = under_way.front();
-      under_way.pop_front();
+    for (gather(); !in_flight.empty(); gather()) {
+      const auto [from, note] = in_flight.front();
+      in_flight.pop_front();
       ASSERT_TRUE(rules[note.to].on_note(from, note.kind, note.round, note.extra));
     }
   }
   void gather() {
     for (uint32_t w = 0; w < rules.size(); ++w) {
-      for (const Note& n : rules[w].take_notes()) under_way.emplace_back(w, n);
+      for (const Note& n : rules[w].take_notes()) in_flight.emplace_back(w, n);
     }
   }
   std::vector<uint8_t> flags(uint32_t worker, const std::vector<bool>& ready) const {
@@ -56,7 +56,7 @@ Graph path(uint32_t n) {
   return graph_of_edges(n, edges);
 }
 
-TEST(TreeRule, An_edge_closes_one_round_in_an_epoch) {
+TEST(TreeRule, An_edge_closes_at_most_one_round_per_cycle) {
   Rules rules(path(3));
   EXPECT_FALSE(rules.closes({true, false, true}));
   EXPECT_TRUE(rules.closes({true, true, false}));
@@ -68,7 +68,7 @@ TEST(TreeRule, An_edge_closes_one_round_in_an_epoch) {
   EXPECT_TRUE(rules.closes({false, true, true}));
 }
 
-TEST(TreeRule, The_epoch_ends_with_the_last_edge_and_no_round_before_all_know) {
+TEST(TreeRule, A_cycle_ends_with_its_last_edge_and_no_round_closes_until_that_is_announced) {
   Rules rules(path(3));
   rules.end(0, {true, true, false});
   rules.deliver();
@@ -80,8 +80,9 @@ TEST(TreeRule, The_epoch_ends_with_the_last_edge_and_no_round_before_all_know) {
   EXPECT_TRUE(rules.closes({false, true, true}));
 }
 
-// Compares with the rule's definition: a set of used tree edges, emptied once it is the tree.
-TEST(TreeRule, It_closes_whenever_an_edge_is_ready_that_the_epoch_has_not_used) {
+// The reference is the centralised form of the rule, which keeps a set of the used tree edges and
+// empties it when it contains the whole tree.
+TEST(TreeRule, A_round_closes_exactly_when_a_tree_edge_is_ready_that_the_cycle_has_not_used) {
   for (uint64_t seed = 1; seed <= 200; ++seed) {
     Random random(seed);
     const auto n = static_cast<uint32_t>(2 + random.below(9));
@@ -92,36 +93,36 @@ TEST(TreeRule, It_closes_whenever_an_edge_is_ready_that_the_epoch_has_not_used) 
     }
     Rules rules(graph_of_edges(n, edges));
     const auto tree = edges_of(rules.tree);
-    std::vector<bool> established(tree.size());
+    std::vector<bool> used_in_cycle(tree.size());
     for (uint32_t round = 0, tries = 0; tries < 100; ++tries) {
       std::vector<bool> ready;
       for (uint32_t w = 0; w < n; ++w) ready.push_back(random.chance(0.6));
       bool closes = false;
       for (size_t e = 0; e < tree.size(); ++e) {
-        closes = closes || (!established[e] && ready[tree[e].a] && ready[tree[e].b]);
+        closes = closes || (!used_in_cycle[e] && ready[tree[e].a] && ready[tree[e].b]);
       }
       ASSERT_EQ(rules.closes(ready), closes) << seed << " round " << round;
       if (!closes) continue;
       rules.end(round++, ready);
       rules.deliver();
       for (size_t e = 0; e < tree.size(); ++e) {
-        if (ready[tree[e].a] && ready[tree[e].b]) established[e] = true;
+        if (ready[tree[e].a] && ready[tree[e].b]) used_in_cycle[e] = true;
       }
-      if (std::count(established.begin(), established.end(), true) + 1 == n) {
-        established.assign(tree.size(), false);
+      if (std::count(used_in_cycle.begin(), used_in_cycle.end(), true) + 1 == n) {
+        used_in_cycle.assign(tree.size(), false);
       }
     }
   }
 }
 
-TEST(TreeRule, Notes_that_cannot_be_change_nothing) {
+TEST(TreeRule, Invalid_notes_are_rejected_and_change_nothing) {
   Rules rules(path(4));
   TreeRule& rule = rules.rules[1];
-  EXPECT_FALSE(rule.on_note(3, Kind::subtree_used, 0, 1));  // no edge
+  EXPECT_FALSE(rule.on_note(3, Kind::subtree_used, 0, 1));  // not from a neighbour in the tree
   EXPECT_FALSE(rule.on_note(0, Kind::subtree_used, 0, 1));  // from the parent
-  EXPECT_FALSE(rule.on_note(2, Kind::subtree_used, 5, 6));  // of an cycle that has not begun
+  EXPECT_FALSE(rule.on_note(2, Kind::subtree_used, 5, 6));  // about a cycle that has not begun
   EXPECT_FALSE(rule.on_note(2, Kind::cycle, 5, 0));         // from a child
-  EXPECT_FALSE(rule.on_note(0, Kind::cycle, 0, 0));         // which has begun
+  EXPECT_FALSE(rule.on_note(0, Kind::cycle, 0, 0));         // about a cycle that has already begun
   EXPECT_EQ(rule.cycle(), 0u);
   EXPECT_TRUE(rule.take_notes().empty());
 }

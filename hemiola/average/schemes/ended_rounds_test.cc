@@ -12,8 +12,8 @@
 namespace hemiola {
 namespace {
 
-// Notes come late, and links overtake each other. The worker learns it in the end, never early.
-TEST(EndedRounds, A_worker_learns_that_all_have_ended_when_they_have) {
+// Notes are delayed at random. Only those on the same link arrive in order.
+TEST(EndedRounds, A_worker_learns_that_all_have_finished_a_round_but_never_too_early) {
   for (uint64_t seed = 1; seed <= 300; ++seed) {
     Random random(seed);
     const auto n = static_cast<uint32_t>(1 + random.below(9));
@@ -54,7 +54,7 @@ TEST(EndedRounds, A_worker_learns_that_all_have_ended_when_they_have) {
   }
 }
 
-TEST(EndedRounds, Nobody_is_asked_twice_for_the_same) {
+TEST(EndedRounds, A_neighbour_is_not_sent_the_same_query_twice) {
   const Graph tree = graph_of_edges(3, {{0, 1}, {1, 2}});
   EndedRounds middle(tree, 1);
   EXPECT_TRUE(middle.on_note(0, Kind::ask_ended, 4));

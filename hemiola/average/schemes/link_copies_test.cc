@@ -16,12 +16,9 @@ using test::normal_vector;
 // Worker 3 sends to worker 5.
 struct Pair {
   explicit Pair(const char* codec, size_t n = 900)
-      : start(n, 0.5f), at3{make_codec(codec), start, {}, 7, {}, {}}, at5{make_codec(codec),
-                                                                          start,
-                                                                          {},
-                                                                          7,
-                                                                          {},
-                                                                          {}} {}
+      : start(n, 0.5f),
+        sender_basis{make_codec(codec), start, {}, 7, {}, {}},
+        receiver_basis{make_codec(codec), start, {}, 7, {}, {}} {}
 
   Bytes message(std::span<const float> values) {
     Writer out;
@@ -32,13 +29,14 @@ struct Pair {
   void deliver(const Bytes& sent) { receiver.take(receiver.decode(0, sent.span())); }
 
   std::vector<float> start;
-  LinkBasis at3, at5;
-  LinkCopies sender{at3, WorkerId{3}, WorkerId{5}}, receiver{at5, WorkerId{5}, WorkerId{3}};
+  LinkBasis sender_basis, receiver_basis;
+  LinkCopies sender{sender_basis, WorkerId{3}, WorkerId{5}},
+      receiver{receiver_basis, WorkerId{5}, WorkerId{3}};
 };
 
 std::vector<float> copy_of(std::span<const float> x) { return {x.begin(), x.end()}; }
 
-TEST(LinkCopies, Both_ends_have_the_same_bits_and_come_to_what_is_sent) {
+TEST(LinkCopies, Both_ends_have_identical_copies_that_converge_to_the_sent_values) {
   for (const char* codec : kCodecs) {
     Pair pair(codec);
     const auto x = normal_vector(900, 1);
@@ -57,8 +55,9 @@ TEST(LinkCopies, Both_ends_have_the_same_bits_and_come_to_what_is_sent) {
   }
 }
 
-// The root of the agreement is 1 - the share of the squared length that is still missing.
-TEST(LinkCopies, The_agreement_is_what_came_over_on_the_worse_way) {
+// The square root of the agreement is the fraction of the squared distance that the message
+// removes.
+TEST(LinkCopies, The_agreement_is_the_squared_share_of_the_worse_direction) {
   for (const char* codec : kCodecs) {
     Pair pair(codec);
     const auto x = normal_vector(900, 1);
@@ -69,12 +68,12 @@ TEST(LinkCopies, The_agreement_is_what_came_over_on_the_worse_way) {
     pair.deliver(message);
     EXPECT_EQ(pair.receiver.agreement(0), pair.sender.agreement(0));
     Writer out;
-    pair.receiver.encode(0, std::vector<float>(900, 0.5f), out);  // nothing new
+    pair.receiver.encode(0, std::vector<float>(900, 0.5f), out);  // no change
     EXPECT_EQ(pair.receiver.agreement(0), pair.sender.agreement(0));
   }
 }
 
-TEST(LinkCopies, Held_messages_count_in_order_when_they_are_taken) {
+TEST(LinkCopies, Decoded_messages_change_the_copy_only_when_they_are_taken) {
   Pair pair("topk(0.1)");
   std::vector<Bytes> messages;
   std::vector<std::vector<float>> copies;
@@ -103,7 +102,7 @@ TEST(LinkCopies, Each_chunk_has_its_own_copies_and_its_own_agreement) {
   EXPECT_EQ(copies.agreement(0), 1);
 }
 
-TEST(LinkCopies, What_cannot_be_is_refused_and_changes_nothing) {
+TEST(LinkCopies, An_invalid_message_is_rejected_and_changes_nothing) {
   for (const char* codec : kCodecs) {
     Pair pair(codec);
     const auto x = normal_vector(900, 3);
@@ -113,10 +112,10 @@ TEST(LinkCopies, What_cannot_be_is_refused_and_changes_nothing) {
           << codec << " " << size;
     }
     for (const float bad : {std::numeric_limits<float>::quiet_NaN(), -1.0f, 1.5f}) {
-      MutableBytes spoilt(message.size());
-      std::memcpy(spoilt.data(), message.data(), message.size());
-      std::memcpy(spoilt.data() + 4, &bad, sizeof bad);
-      EXPECT_THROW(pair.receiver.decode(0, spoilt.span()), std::runtime_error)
+      MutableBytes corrupted(message.size());
+      std::memcpy(corrupted.data(), message.data(), message.size());
+      std::memcpy(corrupted.data() + 4, &bad, sizeof bad);
+      EXPECT_THROW(pair.receiver.decode(0, corrupted.span()), std::runtime_error)
           << codec << " " << bad;
     }
     pair.deliver(message);
@@ -124,7 +123,7 @@ TEST(LinkCopies, What_cannot_be_is_refused_and_changes_nothing) {
   }
 }
 
-TEST(LinkCopies, What_is_not_finite_is_seen_at_the_other_end) {
+TEST(LinkCopies, A_value_that_is_not_finite_reaches_the_receiver) {
   for (const char* codec : kCodecs) {
     Pair pair(codec);
     auto x = normal_vector(900, 3);

@@ -10,7 +10,8 @@
 namespace hemiola {
 namespace {
 
-// A membership of some nodes with two workers each; the last `leaving` of them leave.
+// A membership of `nodes` nodes that stay, followed by `leaving` nodes that leave. Each node has
+// two workers.
 class MeanAtStartTest : public testing::Test {
  protected:
   void make(const char* rule, uint32_t nodes, uint32_t leaving) {
@@ -32,11 +33,11 @@ class MeanAtStartTest : public testing::Test {
   }
   std::span<float> values(uint32_t node, uint32_t worker) { return replica(node, worker).values(); }
 
-  // Runs all nodes, leaving ones as AverageLeaver.
+  // Computes the mean. Nodes that stay run a MeanAtStart, and those that leave an AverageLeaver.
   void run() {
     std::vector<std::unique_ptr<MeanAtStart>> means;
     std::vector<std::unique_ptr<AverageLeaver>> leavers;
-    std::vector<int> over(sets_.size());
+    std::vector<int> times_completed(sets_.size());
     const uint32_t nodes = sets_[0]->place().nodes;
     for (uint32_t n = 0; n < sets_.size(); ++n) {
       n < nodes ? void(means.push_back(std::make_unique<MeanAtStart>(*sets_[n])))
@@ -48,11 +49,11 @@ class MeanAtStartTest : public testing::Test {
       Outbox out;
       if (n >= nodes) {
         leavers[n - nodes]->on(event, Instant{}, out);
-        over[n] += static_cast<int>(out.notices.size());
+        times_completed[n] += static_cast<int>(out.notices.size());
       } else if (auto* arrived = std::get_if<MessageArrived>(&event)) {
-        over[n] += means[n]->on_message(arrived->envelope, out);
+        times_completed[n] += means[n]->on_message(arrived->envelope, out);
       } else {
-        over[n] += means[n]->begin(out);
+        times_completed[n] += means[n]->begin(out);
       }
       if (n < nodes) streams[n].send_all(NodeId{n}, 0, out);
       for (auto& s : out.sends) {
@@ -63,13 +64,13 @@ class MeanAtStartTest : public testing::Test {
     for (; !queue.empty(); queue.pop_front()) {
       step(queue.front().to.value, MessageArrived{queue.front()});
     }
-    for (uint32_t n = 0; n < sets_.size(); ++n) EXPECT_EQ(over[n], 1) << "node " << n;
+    for (uint32_t n = 0; n < sets_.size(); ++n) EXPECT_EQ(times_completed[n], 1) << "node " << n;
     for (uint32_t n = 0; n < nodes; ++n) {
       mean_ = means[n]->mean()[0];
       means[n]->give_to_replicas();
     }
   }
-  float mean_of_those_who_stay() {
+  float mean_of_remaining_replicas() {
     float sum = 0;
     const uint32_t nodes = sets_[0]->place().nodes;
     for (uint32_t n = 0; n < nodes; ++n) sum += values(n, 0)[5] + values(n, 1)[5];
@@ -80,29 +81,29 @@ class MeanAtStartTest : public testing::Test {
   float mean_ = 0;
 };
 
-TEST_F(MeanAtStartTest, Where_nobody_leaves_different_replicas_stay_as_they_are) {
+TEST_F(MeanAtStartTest, Gossip_replicas_are_unchanged_if_no_node_leaves) {
   make("gossip", 3, 0);
   run();
   EXPECT_FLOAT_EQ(mean_, 10.5);
   EXPECT_EQ(values(2, 1)[0], 21);
 }
 
-TEST_F(MeanAtStartTest, Of_a_node_that_leaves_the_others_take_up_what_it_had) {
-  make("gossip", 2, 2);  // means 0.5, 10.5, 20.5 and 30.5
+TEST_F(MeanAtStartTest, When_nodes_leave_gossip_replicas_are_shifted_to_preserve_the_mean) {
+  make("gossip", 2, 2);  // the means of the nodes are 0.5, 10.5, 20.5 and 30.5
   run();
   EXPECT_FLOAT_EQ(mean_, 15.5);
-  EXPECT_FLOAT_EQ(mean_of_those_who_stay(), 15.5);
-  EXPECT_FLOAT_EQ(values(1, 1)[0] - values(0, 0)[0], 11) << "all move by as much";
+  EXPECT_FLOAT_EQ(mean_of_remaining_replicas(), 15.5);
+  EXPECT_FLOAT_EQ(values(1, 1)[0] - values(0, 0)[0], 11) << "all replicas are shifted equally";
 }
 
-TEST_F(MeanAtStartTest, Replicas_that_are_all_alike_become_the_mean_of_all) {
+TEST_F(MeanAtStartTest, Allreduce_replicas_become_the_mean_that_includes_a_leaving_node) {
   make("allreduce", 2, 1);
   run();
   EXPECT_FLOAT_EQ(mean_, 10.5);
   for (uint32_t n = 0; n < 2; ++n) EXPECT_FLOAT_EQ(values(n, 0)[3], 10.5);
 }
 
-TEST_F(MeanAtStartTest, Momentum_continues_and_is_the_same_on_all_nodes_also_on_one_that_comes) {
+TEST_F(MeanAtStartTest, The_outer_momentum_is_preserved_and_reaches_a_joining_node) {
   make("outer(2)", 3, 1);
   sets_[1]->on_joining_running_job();
   for (const uint32_t n : {0u, 2u, 3u}) sets_[n]->set_momentum(std::vector<float>(6, 4.0f));
@@ -114,7 +115,7 @@ TEST_F(MeanAtStartTest, Momentum_continues_and_is_the_same_on_all_nodes_also_on_
   }
 }
 
-TEST_F(MeanAtStartTest, A_node_that_comes_while_another_leaves_begins_with_the_mean) {
+TEST_F(MeanAtStartTest, A_node_that_joins_while_another_leaves_starts_from_the_mean) {
   make("gossip", 2, 1);
   sets_[1]->on_joining_running_job();  // so it does not count in the mean
   run();

@@ -10,7 +10,8 @@ namespace {
 using TwoFloats = std::vector<float>;
 const MergePlan kByAdaGrad{MergePlan::Rule::adagrad, 0.1F}, kShortSum{MergePlan::Rule::short_sum};
 
-// Two nodes have changed a row of zeros. Under adagrad it is a value and its sum.
+// Merges the changes that two nodes have made to a row of zeros. Under adagrad the row consists of
+// one value and its sum of squared gradients.
 TwoFloats merged(const MergePlan& plan, const TwoFloats& first, const TwoFloats& second) {
   const TwoFloats before = {0, 0};
   MergeRule rule(plan);
@@ -21,24 +22,24 @@ TwoFloats merged(const MergePlan& plan, const TwoFloats& first, const TwoFloats&
   return {change.begin(), change.end()};
 }
 
-TEST(MergeRule, Changes_of_a_row_that_is_far_from_settled_add_up) {
+TEST(MergeRule, Changes_of_a_row_that_is_far_from_its_optimum_add_up) {
   const MergePlan plan{MergePlan::Rule::adagrad, 0.1F, 1};
   const TwoFloats row = merged(plan, {1, 1e-4F}, {1, 1e-4F});
   EXPECT_NEAR(row[0], 2, 0.01);
   EXPECT_EQ(row[1], 2e-4F);
 }
 
-TEST(MergeRule, First_steps_are_as_much_shorter_as_those_of_one_process_would_be) {
+TEST(MergeRule, The_sum_of_first_AdaGrad_steps_is_shortened_as_it_would_be_in_one_process) {
   EXPECT_NEAR(merged(kByAdaGrad, {1, 1e-4F}, {1, 1e-4F})[0], 1.414, 0.01);
 }
 
-TEST(MergeRule, Of_a_row_that_has_settled_everywhere_the_mean_counts) {
+TEST(MergeRule, Changes_of_a_row_that_has_converged_on_every_node_are_averaged) {
   const TwoFloats row = merged(kByAdaGrad, {1, 1e8F}, {1, 1e8F});
   EXPECT_NEAR(row[0], 1, 0.02);
   EXPECT_EQ(row[1], 2e8F) << "one process would have seen all gradients";
 }
 
-TEST(MergeRule, A_curvature_that_is_named_counts_however_small_the_gradients_are) {
+TEST(MergeRule, A_given_curvature_is_used_even_if_the_gradients_are_small) {
   const TwoFloats before = {0, 1}, change = {1, 1e-4F}, none = {0, 0}, curvature = {1e6F};
   for (const TwoFloats* second : {&change, &none}) {
     MergeRule rule(kByAdaGrad);
@@ -49,7 +50,7 @@ TEST(MergeRule, A_curvature_that_is_named_counts_however_small_the_gradients_are
   }
 }
 
-TEST(MergeRule, What_only_one_node_has_changed_counts_whole) {
+TEST(MergeRule, The_change_of_a_row_that_only_one_node_has_changed_is_applied_in_full) {
   EXPECT_NEAR(merged(kByAdaGrad, {1, 1e8F}, {0, 0})[0], 1, 1e-5);
   EXPECT_EQ(merged(kShortSum, {0, 0}, {30, 40}), (TwoFloats{30, 40}));
 }
@@ -62,11 +63,11 @@ TEST(MergeRule, In_a_vector_the_step_of_a_tiny_gradient_does_not_undo_that_of_a_
   rule.add(tiny, 0.5F);
   const auto change = rule.end();
   EXPECT_NEAR(change[0], 1, 0.01);
-  EXPECT_NEAR(change[1], 1, 0.01) << "where it is alone it counts whole";
+  EXPECT_NEAR(change[1], 1, 0.01) << "a value that only one node has changed gets the full change";
   EXPECT_EQ(change[3], 1e-6F);
 }
 
-TEST(MergeRule, What_nobody_has_changed_stays) {
+TEST(MergeRule, A_row_that_no_node_has_changed_stays_the_same) {
   for (const MergePlan& plan : {MergePlan{}, kByAdaGrad, kShortSum}) {
     EXPECT_EQ(merged(plan, {0, 0}, {0, 0}), (TwoFloats{0, 0}));
   }
@@ -77,7 +78,7 @@ TEST(MergeRule, Short_changes_of_a_vector_add_up_and_long_ones_count_once) {
   EXPECT_EQ(merged(kShortSum, {3, 4}, {3, 4}), (TwoFloats{3, 4}));
 }
 
-TEST(MergeRule, In_the_mean_a_node_counts_by_its_examples) {
+TEST(MergeRule, The_mean_weights_each_node_by_its_share_of_the_examples) {
   EXPECT_EQ(merged({}, {4, 0}, {0, 4}), (TwoFloats{3, 1}));
 }
 

@@ -1,4 +1,4 @@
-// One worker of two; the test plays the other. Whole jobs:
+// These tests run one worker of two, and play the other one by hand. Whole jobs are tested in
 // tests/averaging/average_consensus_test.cc, average_backup_test.cc, average_rounds_loss_test.cc.
 #include "hemiola/average/schemes/neighbour_rounds.h"
 
@@ -11,14 +11,15 @@
 namespace hemiola {
 namespace {
 
-struct One {
+struct WorkerUnderTest {
   ReplicaSet set;
   AverageStateMachine machine;
   StepCall step;
   Outbox out;
-  StreamHead stream;  // of the last message of the other
+  StreamHead stream;  // the header of the last message from the other worker
 
-  explicit One(const std::string& rule, uint32_t nodes = 2, const std::string& topology = "")
+  explicit WorkerUnderTest(const std::string& rule, uint32_t nodes = 2,
+                           const std::string& topology = "")
       : set({TableSpec{.name = "x", .rows = 1, .row_length = 2}}, Place{NodeId{0}, nodes, 1},
             options(rule, topology)),
         machine(set) {
@@ -39,7 +40,7 @@ struct One {
     set.of(WorkerId{0}).rows()[0] += x;
     on(CallPosted{&step});
   }
-  void hears(Kind kind, uint32_t round, std::vector<float> floats = {}, uint32_t from = 1) {
+  void receives(Kind kind, uint32_t round, std::vector<float> floats = {}, uint32_t from = 1) {
     const PeerHead head{WorkerId{from}, WorkerId{0}, round, 0};
     ++stream.number;
     on(MessageArrived{
@@ -56,84 +57,84 @@ struct One {
 
 using Kinds = std::vector<Kind>;
 
-TEST(NeighbourRounds, A_round_of_backup_is_done_and_close_and_mix) {
-  One one("backup_workers");
-  one.ends_step(8);
-  EXPECT_EQ(one.sent(), Kinds{Kind::done});
-  one.hears(Kind::done, 0);
-  EXPECT_EQ(one.sent(), (Kinds{Kind::close, Kind::mix}));
-  EXPECT_FALSE(one.continues());
-  one.hears(Kind::mix, 0, {2, 0});
-  EXPECT_TRUE(one.continues());
-  EXPECT_EQ(one.value(), 5);
+TEST(NeighbourRounds, A_round_of_backup_workers_sends_done_then_close_and_mix) {
+  WorkerUnderTest worker("backup_workers");
+  worker.ends_step(8);
+  EXPECT_EQ(worker.sent(), Kinds{Kind::done});
+  worker.receives(Kind::done, 0);
+  EXPECT_EQ(worker.sent(), (Kinds{Kind::close, Kind::mix}));
+  EXPECT_FALSE(worker.continues());
+  worker.receives(Kind::mix, 0, {2, 0});
+  EXPECT_TRUE(worker.continues());
+  EXPECT_EQ(worker.value(), 5);
 }
 
-TEST(NeighbourRounds, Who_computes_when_a_round_is_closed_says_so_at_once_and_enters_the_next) {
-  One one("backup_workers");
-  one.hears(Kind::done, 0);
-  EXPECT_TRUE(one.out.sends.empty());
-  one.hears(Kind::close, 0);
-  EXPECT_EQ(one.sent(), Kinds{Kind::skip});
-  one.ends_step(8);
-  EXPECT_EQ(one.sent(), Kinds{Kind::done});
-  EXPECT_EQ(one.value(), 8);
+TEST(NeighbourRounds, A_worker_that_is_still_computing_skips_a_closed_round_and_joins_the_next) {
+  WorkerUnderTest worker("backup_workers");
+  worker.receives(Kind::done, 0);
+  EXPECT_TRUE(worker.out.sends.empty());
+  worker.receives(Kind::close, 0);
+  EXPECT_EQ(worker.sent(), Kinds{Kind::skip});
+  worker.ends_step(8);
+  EXPECT_EQ(worker.sent(), Kinds{Kind::done});
+  EXPECT_EQ(worker.value(), 8);
 }
 
-TEST(NeighbourRounds, A_round_of_consensus_is_one_mix_each) {
-  One one("consensus");
-  one.hears(Kind::mix, 0, {2, 0});
-  EXPECT_TRUE(one.out.sends.empty());
-  one.ends_step(8);
-  EXPECT_EQ(one.sent(), Kinds{Kind::mix});
-  EXPECT_TRUE(one.continues());
-  EXPECT_EQ(one.value(), 5);
+TEST(NeighbourRounds, In_a_round_of_consensus_each_worker_sends_one_mix_message) {
+  WorkerUnderTest worker("consensus");
+  worker.receives(Kind::mix, 0, {2, 0});
+  EXPECT_TRUE(worker.out.sends.empty());
+  worker.ends_step(8);
+  EXPECT_EQ(worker.sent(), Kinds{Kind::mix});
+  EXPECT_TRUE(worker.continues());
+  EXPECT_EQ(worker.value(), 5);
 }
 
-TEST(NeighbourRounds, A_message_that_cannot_be_changes_nothing_and_leaves_a_line) {
-  One one("backup_workers");
-  one.ends_step(8);
-  const auto refused = [&](Kind kind, uint32_t round, std::vector<float> floats = {},
-                           uint32_t from = 1) {
-    one.hears(kind, round, std::move(floats), from);
-    EXPECT_EQ(one.out.lines.size(), 1u) << static_cast<int>(kind) << " " << round;
-    EXPECT_TRUE(one.out.sends.empty());
-    EXPECT_FALSE(one.continues());
+TEST(NeighbourRounds, An_invalid_message_is_logged_and_changes_nothing) {
+  WorkerUnderTest worker("backup_workers");
+  worker.ends_step(8);
+  const auto expect_rejected = [&](Kind kind, uint32_t round, std::vector<float> floats = {},
+                                   uint32_t from = 1) {
+    worker.receives(kind, round, std::move(floats), from);
+    EXPECT_EQ(worker.out.lines.size(), 1u) << static_cast<int>(kind) << " " << round;
+    EXPECT_TRUE(worker.out.sends.empty());
+    EXPECT_FALSE(worker.continues());
   };
-  refused(Kind::mix, 0, {2, 0});     // before its `done`
-  refused(Kind::mix, 0, {2, 0, 1});  // of another model
-  refused(Kind::done, 0, {2});       // with bytes that do not belong there
-  refused(Kind::done, 1u << 30);     // of a round that cannot have begun
-  refused(Kind::done, 0, {}, 0);     // of this worker itself
-  refused(Kind::done, 0, {}, 9);     // of nobody
-  refused(Kind::subtree_used, 3);    // of an epoch that has not begun
-  refused(Kind::propose, 0);         // of another strategy
-  one.hears(Kind::done, 0);
-  refused(Kind::skip, 0);  // it has said `done`
-  one.hears(Kind::mix, 0, {2, 0});
-  EXPECT_TRUE(one.continues());
-  EXPECT_EQ(one.value(), 5);
+  expect_rejected(Kind::mix, 0, {2, 0});     // before the sender's `done`
+  expect_rejected(Kind::mix, 0, {2, 0, 1});  // for a model of another size
+  expect_rejected(Kind::done, 0, {2});       // with an unexpected payload
+  expect_rejected(Kind::done, 1u << 30);     // for a round that cannot have begun
+  expect_rejected(Kind::done, 0, {}, 0);     // from this worker itself
+  expect_rejected(Kind::done, 0, {}, 9);     // from a worker that does not exist
+  expect_rejected(Kind::subtree_used, 3);    // for a cycle that has not begun
+  expect_rejected(Kind::propose, 0);         // belongs to another scheme
+  worker.receives(Kind::done, 0);
+  expect_rejected(Kind::skip, 0);  // the sender has already sent `done`
+  worker.receives(Kind::mix, 0, {2, 0});
+  EXPECT_TRUE(worker.continues());
+  EXPECT_EQ(worker.value(), 5);
 }
 
-// It says again that it took part in the first round, that this is closed, and that it is ready.
-TEST(NeighbourRounds, When_a_link_is_back_what_may_be_lost_is_said_again) {
-  One one("backup_workers");
-  one.ends_step(8);
-  one.hears(Kind::done, 0);
-  one.hears(Kind::mix, 0, {2, 0});
-  one.ends_step(1);
-  one.on(PeerUp{NodeId{1}, true});
-  EXPECT_EQ(one.sent(),
+// The worker resends `done`, `close` and `mix` of the first round, and `done` of the second.
+TEST(NeighbourRounds, Unacknowledged_messages_are_resent_when_a_link_is_restored) {
+  WorkerUnderTest worker("backup_workers");
+  worker.ends_step(8);
+  worker.receives(Kind::done, 0);
+  worker.receives(Kind::mix, 0, {2, 0});
+  worker.ends_step(1);
+  worker.on(PeerUp{NodeId{1}, true});
+  EXPECT_EQ(worker.sent(),
             (Kinds{Kind::done, Kind::close, Kind::mix, Kind::done, Kind::average_acked}));
-  one.stream.acked = 3;
-  one.hears(Kind::done, 1);
-  one.on(PeerUp{NodeId{1}, true});
-  for (const Kind kind : one.sent()) EXPECT_NE(kind, Kind::mix);
+  worker.stream.acked = 3;
+  worker.receives(Kind::done, 1);
+  worker.on(PeerUp{NodeId{1}, true});
+  for (const Kind kind : worker.sent()) EXPECT_NE(kind, Kind::mix);
 }
 
-TEST(NeighbourRounds, Topologies_are_what_the_user_says_or_what_suits) {
+TEST(NeighbourRounds, The_graph_is_the_configured_topology_or_a_default_for_the_job_size) {
   const auto graph = [](uint32_t nodes, const std::string& topology) {
-    One one("consensus", nodes, topology);
-    return dynamic_cast<const NeighbourRounds&>(one.machine.strategy()).graph();
+    WorkerUnderTest worker("consensus", nodes, topology);
+    return dynamic_cast<const NeighbourRounds&>(worker.machine.strategy()).graph();
   };
   EXPECT_EQ(edges_of(graph(4, "")).size(), 4u);
   EXPECT_EQ(edges_of(graph(10, "")).size(), 20u);

@@ -25,10 +25,10 @@ struct World {
   }
   void begin(uint32_t node, double weight) {
     Outbox out;
-    over += reductions[node]->begin(values[node], weight, out);
-    save_momentum(node, out);
+    completions += reductions[node]->begin(values[node], weight, out);
+    send_on_streams(node, out);
   }
-  void save_momentum(uint32_t node, Outbox& out) {
+  void send_on_streams(uint32_t node, Outbox& out) {
     streams[node].send_all(NodeId{node}, 0, out);
     transmit(node, out);
   }
@@ -55,11 +55,11 @@ struct World {
     const auto a = static_cast<uint32_t>(random.below(nodes));
     lose_link(a, (a + 1 + static_cast<uint32_t>(random.below(nodes - 1))) % nodes);
   }
-  void deliver_all(Random& random, double losses = 0) {
+  void deliver_all(Random& random, double loss_probability = 0) {
     while (!queue.empty()) {
-      if (random.chance(losses)) lose_a_link(random);
+      if (random.chance(loss_probability)) lose_a_link(random);
       if (queue.empty()) break;
-      // Any message, but those of one link arrive in order.
+      // Pick a random message, and then the oldest one on its link, because links keep order.
       size_t at = random.below(queue.size());
       for (size_t i = 0; i < at; ++i) {
         if (queue[i].from == queue[at].from && queue[i].to == queue[at].to) at = i;
@@ -68,8 +68,8 @@ struct World {
       queue.erase(queue.begin() + static_cast<ptrdiff_t>(at));
       Outbox out;
       if (!streams[message.to.value].admit(MessageArrived{message}, out)) continue;
-      over += reductions[message.to.value]->on_message(message, out);
-      save_momentum(message.to.value, out);
+      completions += reductions[message.to.value]->on_message(message, out);
+      send_on_streams(message.to.value, out);
     }
   }
 
@@ -77,10 +77,10 @@ struct World {
   std::vector<std::vector<float>> values;
   std::vector<Streams> streams;
   std::deque<Envelope> queue;
-  size_t over = 0, bytes = 0;
+  size_t completions = 0, bytes = 0;
 };
 
-TEST(Reduction, All_get_the_weighted_mean_whatever_the_order_of_messages) {
+TEST(Reduction, All_nodes_get_the_weighted_mean_whatever_the_order_of_messages) {
   for (uint64_t seed = 1; seed <= 40; ++seed) {
     Random random(seed);
     const auto nodes = static_cast<uint32_t>(1 + random.below(6));
@@ -99,7 +99,7 @@ TEST(Reduction, All_get_the_weighted_mean_whatever_the_order_of_messages) {
         world.begin(n, weight);
       }
       world.deliver_all(random);
-      ASSERT_EQ(world.over, nodes * (round + 1u));
+      ASSERT_EQ(world.completions, nodes * (round + 1u));
       for (uint32_t n = 0; n < nodes; ++n) {
         EXPECT_EQ(world.values[n], world.values[0]);
         EXPECT_EQ(world.reductions[n]->weight(), weights);
@@ -111,7 +111,7 @@ TEST(Reduction, All_get_the_weighted_mean_whatever_the_order_of_messages) {
   }
 }
 
-TEST(Reduction, A_codec_sends_less_and_leaves_all_equal) {
+TEST(Reduction, With_a_codec_fewer_bytes_are_sent_and_all_nodes_still_get_equal_values) {
   const auto codec = make_codec("quantise(4)");
   Random random(5);
   World world(3, 100'000, codec.get()), dense(3, 100'000);
@@ -126,16 +126,16 @@ TEST(Reduction, A_codec_sends_less_and_leaves_all_equal) {
   EXPECT_LT(world.bytes, dense.bytes / 7);
   EXPECT_EQ(world.values[1], world.values[0]);
   EXPECT_EQ(world.values[2], world.values[0]);
-  double off = 0, norm = 0;
+  double squared_error = 0, squared_norm = 0;
   for (size_t i = 0; i < 100'000; ++i) {
-    off += std::pow(world.values[0][i] - dense.values[0][i], 2);
-    norm += std::pow(dense.values[0][i], 2);
+    squared_error += std::pow(world.values[0][i] - dense.values[0][i], 2);
+    squared_norm += std::pow(dense.values[0][i], 2);
   }
-  EXPECT_GT(off, 0);
-  EXPECT_LT(off, norm);
+  EXPECT_GT(squared_error, 0);
+  EXPECT_LT(squared_error, squared_norm);
 }
 
-TEST(Reduction, What_is_encoded_does_not_depend_on_the_order_of_messages) {
+TEST(Reduction, The_result_with_a_codec_does_not_depend_on_the_order_of_messages) {
   const auto codec = make_codec("quantise(4)");
   std::vector<float> first;
   for (uint64_t seed = 1; seed <= 8; ++seed) {
@@ -151,7 +151,7 @@ TEST(Reduction, What_is_encoded_does_not_depend_on_the_order_of_messages) {
   }
 }
 
-TEST(Reduction, Of_a_long_vector_only_a_part_is_under_way_at_a_time) {
+TEST(Reduction, Only_a_window_of_a_long_vector_is_in_flight_at_a_time) {
   constexpr size_t kFloats = 64 * Reduction::kChunk;
   World world(2, kFloats);
   world.begin(0, 1);
@@ -159,14 +159,14 @@ TEST(Reduction, Of_a_long_vector_only_a_part_is_under_way_at_a_time) {
   EXPECT_EQ(world.queue.size(), 2 * Reduction::kAheadBytes / (Reduction::kChunk * sizeof(float)));
   Random random(3);
   world.deliver_all(random);
-  EXPECT_EQ(world.over, 2u);
+  EXPECT_EQ(world.completions, 2u);
   EXPECT_LT(world.bytes, 2 * kFloats * sizeof(float) + 64 * 100);
 }
 
-TEST(Reduction, Messages_that_cannot_be_are_refused_and_change_nothing) {
+TEST(Reduction, Invalid_messages_are_rejected_and_change_nothing) {
   World world(2, 60'000);
   world.begin(0, 1);
-  const auto refused = [&](Kind kind, const ChunkHead& head, size_t floats) {
+  const auto expect_rejected = [&](Kind kind, const ChunkHead& head, size_t floats) {
     Outbox out;
     const Bytes body = with_floats(head, std::vector<float>(floats, 1));
     EXPECT_THROW(
@@ -174,14 +174,14 @@ TEST(Reduction, Messages_that_cannot_be_are_refused_and_change_nothing) {
         std::runtime_error);
     EXPECT_TRUE(out.sends.empty());
   };
-  refused(Kind::chunk_part, {3, 0, 99, 0, 1}, 30'000);  // no such piece
-  refused(Kind::chunk_part, {3, 0, 0, 0, 1}, 17);       // too short
-  refused(Kind::chunk_part, {3, 0, 0, 0, 0}, 17);       // weight 0, but with floats
-  refused(Kind::chunk_part, {3, 0, 0, 0, -1}, 30'000);  // an invalid weight
-  refused(Kind::chunk_part, {3, 5, 0, 0, 1}, 30'000);   // of a round to come
-  refused(Kind::chunk_part, {3, 0, 1, 0, 1}, 30'000);   // another node adds this piece up
-  refused(Kind::chunk_mean, {3, 0, 0, 0, 1}, 30'000);   // this node adds it up itself
-  refused(Kind::chunk_mean, {3, 1, 1, 0, 1}, 30'000);   // of a round to come
+  expect_rejected(Kind::chunk_part, {3, 0, 99, 0, 1}, 30'000);  // no such chunk
+  expect_rejected(Kind::chunk_part, {3, 0, 0, 0, 1}, 17);       // too short
+  expect_rejected(Kind::chunk_part, {3, 0, 0, 0, 0}, 17);       // weight 0, but with floats
+  expect_rejected(Kind::chunk_part, {3, 0, 0, 0, -1}, 30'000);  // an invalid weight
+  expect_rejected(Kind::chunk_part, {3, 5, 0, 0, 1}, 30'000);   // for a future round
+  expect_rejected(Kind::chunk_part, {3, 0, 1, 0, 1}, 30'000);   // another node owns this chunk
+  expect_rejected(Kind::chunk_mean, {3, 0, 0, 0, 1}, 30'000);   // this node owns the chunk
+  expect_rejected(Kind::chunk_mean, {3, 1, 1, 0, 1}, 30'000);   // for a future round
   Outbox out;
   EXPECT_THROW(
       world.reductions[0]->on_message(
@@ -192,38 +192,38 @@ TEST(Reduction, Messages_that_cannot_be_are_refused_and_change_nothing) {
   world.begin(1, 1);
   Random random(1);
   world.deliver_all(random);
-  EXPECT_EQ(world.over, 2u);
+  EXPECT_EQ(world.completions, 2u);
   EXPECT_EQ(world.values[0], std::vector<float>(60'000, 2));
 }
 
 // Links are lost at random with all messages in flight; both ends then resend.
-TEST(Reduction, What_is_lost_with_a_link_is_sent_again_and_counts_once) {
+TEST(Reduction, Messages_that_are_lost_with_a_link_are_resent_and_count_once) {
   const auto quantise = make_codec("quantise(8)"), topk = make_codec("topk(0.3)");
   for (uint64_t seed = 1; seed <= 60; ++seed) {
     Random random(seed);
     const auto nodes = static_cast<uint32_t>(2 + random.below(5));
     const size_t floats = 1 + random.below(seed % 2 ? 3000 : 400'000);
     const Codec* codec = seed % 3 == 0 ? quantise.get() : seed % 3 == 1 ? topk.get() : nullptr;
-    World world(nodes, floats, codec), calm(nodes, floats, codec);
+    World world(nodes, floats, codec), fault_free(nodes, floats, codec);
     for (int round = 0; round < 3; ++round) {
       for (uint32_t n = 0; n < nodes; ++n) {
         for (float& v : world.values[n]) v = static_cast<float>(random.below(100));
-        calm.values[n] = world.values[n];
+        fault_free.values[n] = world.values[n];
       }
       for (uint32_t n = 0; n < nodes; ++n) {
         world.begin(n, 1);
-        calm.begin(n, 1);
+        fault_free.begin(n, 1);
         for (int i = 0; i < 2; ++i) world.lose_a_link(random);
       }
       world.deliver_all(random, 0.1);
-      calm.deliver_all(random);
-      ASSERT_EQ(world.over, nodes * (round + 1u)) << seed;
-      for (uint32_t n = 0; n < nodes; ++n) ASSERT_EQ(world.values[n], calm.values[n]) << seed;
+      fault_free.deliver_all(random);
+      ASSERT_EQ(world.completions, nodes * (round + 1u)) << seed;
+      for (uint32_t n = 0; n < nodes; ++n) ASSERT_EQ(world.values[n], fault_free.values[n]) << seed;
     }
   }
 }
 
-TEST(Reduction, Everybody_hears_of_a_round_however_short_the_vector) {
+TEST(Reduction, All_nodes_learn_that_a_round_has_begun_however_short_the_vector) {
   for (const size_t floats : {90, 150, 161, 300, 1000, 2600}) {
     World world(160, floats, nullptr, kLaneOfRounds);
     world.begin(7, 1);
@@ -235,7 +235,7 @@ TEST(Reduction, Everybody_hears_of_a_round_however_short_the_vector) {
   }
 }
 
-TEST(Reduction, A_short_mean_among_many_nodes_has_few_owners) {
+TEST(Reduction, A_short_vector_has_few_owners_in_a_job_with_many_nodes) {
   constexpr uint32_t kNodes = 40;
   for (const size_t floats : {1, 90, 5000}) {
     World world(kNodes, floats);
@@ -250,8 +250,8 @@ TEST(Reduction, A_short_mean_among_many_nodes_has_few_owners) {
   }
 }
 
-// Also if a round has begun of which no message was delivered.
-TEST(Reduction, What_a_codec_left_out_is_taken_back_to_the_last_bit_of_work) {
+// With even seeds, a further round has begun, but none of its messages has been delivered.
+TEST(Reduction, The_drained_residuals_make_up_for_everything_that_the_codec_dropped) {
   const auto codec = make_codec("topk(0.1)");
   for (uint64_t seed = 1; seed <= 12; ++seed) {
     Random random(seed);
@@ -275,18 +275,18 @@ TEST(Reduction, What_a_codec_left_out_is_taken_back_to_the_last_bit_of_work) {
     }
     fill();
     for (uint32_t n = 0; n < nodes && seed % 2 == 0; ++n) world.begin(n, 1);
-    std::vector<float> left(floats);
-    for (auto& reduction : world.reductions) EXPECT_TRUE(reduction->drain_residual(left));
+    std::vector<float> residual(floats);
+    for (auto& reduction : world.reductions) EXPECT_TRUE(reduction->drain_residual(residual));
     double missing = 0;
     for (size_t i = 0; i < floats; ++i) {
-      ASSERT_NEAR(got[i] + left[i] / nodes, given[i], 1e-3) << seed << " " << i;
+      ASSERT_NEAR(got[i] + residual[i] / nodes, given[i], 1e-3) << seed << " " << i;
       missing = std::max(missing, std::abs(given[i] - got[i]));
     }
     EXPECT_GT(missing, 5) << "nothing was left out: the test is too easy";
   }
 }
 
-TEST(Reduction, It_says_for_whom_it_waits) {
+TEST(Reduction, A_node_reports_whom_it_waits_for_and_the_others_learn_of_its_round) {
   World world(3, 100'000);
   world.begin(0, 1);
   EXPECT_EQ(world.reductions[0]->waits_for(), NodeId{1});

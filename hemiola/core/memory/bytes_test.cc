@@ -11,7 +11,7 @@ std::string text_of(const Bytes& bytes) {
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
 
-TEST(Bytes, Without_content_it_is_empty) {
+TEST(Bytes, Bytes_without_content_are_empty) {
   const Bytes none;
   EXPECT_TRUE(none.empty());
   EXPECT_EQ(none.span().size(), 0u);

@@ -63,7 +63,7 @@ TEST(Latches, A_released_latch_can_be_taken_again_at_once) {
   for (int i = 0; i < 3; ++i) const LatchGuard guard(latches, &row);
 }
 
-TEST(Latches, Those_that_are_not_needed_hold_nobody_back) {
+TEST(Latches, Disabled_latches_never_block) {
   Latches latches(false);
   EXPECT_FALSE(latches.needed());
   float row = 0;

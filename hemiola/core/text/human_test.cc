@@ -5,7 +5,7 @@
 namespace hemiola {
 namespace {
 
-TEST(Human, Numbers_are_short) {
+TEST(Human, Counts_sizes_and_durations_are_abbreviated) {
   EXPECT_EQ(human_count(999), "999");
   EXPECT_EQ(human_count(12'345), "12.3 k");
   EXPECT_EQ(human_count(12'345'678), "12.3 M");

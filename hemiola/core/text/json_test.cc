@@ -12,7 +12,7 @@
 namespace hemiola {
 namespace {
 
-std::string refusal(const std::string& text) {
+std::string parse_error_of(const std::string& text) {
   try {
     parse_json(text, "file");
   } catch (const Error& error) {
@@ -43,7 +43,7 @@ TEST(Json, Escapes_and_surrogate_pairs_become_characters) {
   EXPECT_EQ(*json.text(), "\"\\/\b\f\n\r\tA\xC3\xA9\xE2\x82\xAC\xF0\x9F\x98\x80");
 }
 
-TEST(Json, Whole_numbers_are_told_from_others) {
+TEST(Json, Unsigned_integers_are_distinguished_from_other_values) {
   const auto whole = [](const char* text) {
     uint64_t n = 77;
     return parse_json(text, "file").whole(n) ? n : 77;
@@ -55,7 +55,7 @@ TEST(Json, Whole_numbers_are_told_from_others) {
   }
 }
 
-TEST(Json, What_is_written_is_read_back) {
+TEST(Json, Writing_and_parsing_restores_the_value) {
   const Json json = Json::Object{{"text", "a\"b\\c\n\t\x01 \xC3\xA9"},
                                  {"number", 0.1},
                                  {"whole", uint64_t{123456789012}},
@@ -70,7 +70,7 @@ TEST(Json, What_is_written_is_read_back) {
             "{\n  \"a\": [1],\n  \"b\": \"c\"\n}");
 }
 
-TEST(Json, Typed_text_tells_doubles_from_whole_numbers) {
+TEST(Json, Typed_output_distinguishes_doubles_from_integers) {
   const Json json = Json::Object{{"a", Json::Array{3.0, uint64_t{3}, -0.5}}, {"b", Json::Array{}}};
   EXPECT_EQ(to_text(json, 0, true), R"({"a":[3.0,3,-0.5],"b":[]})");
   EXPECT_EQ(to_text(json, 9, true),
@@ -86,37 +86,39 @@ TEST(Json, Typed_text_tells_doubles_from_whole_numbers) {
   }
 }
 
-TEST(Json, What_JSON_cannot_hold_is_replaced) {
+TEST(Json, Invalid_UTF8_and_infinity_are_replaced_in_the_output) {
   EXPECT_EQ(to_text("a\xFF\xC3z"), "\"a\xEF\xBF\xBD\xEF\xBF\xBDz\"");
   EXPECT_EQ(to_text("\xED\xA0\x80"), "\"\xEF\xBF\xBD\xEF\xBF\xBD\xEF\xBF\xBD\"");  // a surrogate
   EXPECT_EQ(to_text(std::numeric_limits<double>::infinity()), "null");
 }
 
-TEST(Json, Each_mistake_is_one_sentence_with_its_place) {
-  EXPECT_EQ(refusal(""), "file: expected a value, at byte 0");
-  EXPECT_EQ(refusal("[1 2]"), "file: expected `,` or `]`, at byte 3");
-  EXPECT_EQ(refusal("[1]]"), "file: something stands behind the end of the JSON, at byte 3");
-  EXPECT_EQ(refusal("{\"a\" 1}"), "file: expected `:` behind the key, at byte 5");
-  EXPECT_EQ(refusal("{a: 1}"), "file: expected a key in quotes, at byte 1");
-  EXPECT_EQ(refusal(R"({"a": 1, "a": 2})"), "file: a key occurs twice in an object, at byte 16");
-  EXPECT_EQ(refusal("\"abc"), "file: a text has no end, at byte 4");
-  EXPECT_EQ(refusal("\"a\nb\""), "file: a control character stands in a text, at byte 2");
-  EXPECT_EQ(refusal("18446744073709551616"), "file: a whole number is beyond 2^64, at byte 0");
-  EXPECT_EQ(refusal("1e999"), "file: a number is out of range, at byte 0");
-  EXPECT_EQ(refusal("\"a\xFF\""), "file: a text is no UTF-8, at byte 2");
+TEST(Json, A_parse_error_gives_the_reason_and_the_byte_offset) {
+  EXPECT_EQ(parse_error_of(""), "file: expected a value, at byte 0");
+  EXPECT_EQ(parse_error_of("[1 2]"), "file: expected `,` or `]`, at byte 3");
+  EXPECT_EQ(parse_error_of("[1]]"), "file: something stands behind the end of the JSON, at byte 3");
+  EXPECT_EQ(parse_error_of("{\"a\" 1}"), "file: expected `:` behind the key, at byte 5");
+  EXPECT_EQ(parse_error_of("{a: 1}"), "file: expected a key in quotes, at byte 1");
+  EXPECT_EQ(parse_error_of(R"({"a": 1, "a": 2})"),
+            "file: a key occurs twice in an object, at byte 16");
+  EXPECT_EQ(parse_error_of("\"abc"), "file: a text has no end, at byte 4");
+  EXPECT_EQ(parse_error_of("\"a\nb\""), "file: a control character stands in a text, at byte 2");
+  EXPECT_EQ(parse_error_of("18446744073709551616"),
+            "file: a whole number is beyond 2^64, at byte 0");
+  EXPECT_EQ(parse_error_of("1e999"), "file: a number is out of range, at byte 0");
+  EXPECT_EQ(parse_error_of("\"a\xFF\""), "file: a text is no UTF-8, at byte 2");
   for (const char* text :
        {"01", "1.", "-", "+1", "nan", "inf", "0x10", "tru", R"("\x")", R"("\u12)", R"("\ud800")",
         R"("\ud800\u0041")", R"("\udc00")", "[1,]", "{\"a\":}", "{,}", "\"\\"}) {
-    EXPECT_NE(refusal(text), "no error") << text;
+    EXPECT_NE(parse_error_of(text), "no error") << text;
   }
 }
 
-TEST(Json, Deep_nesting_is_refused_and_not_followed) {
-  EXPECT_EQ(refusal(std::string(1'000'000, '[')),
+TEST(Json, Excessive_nesting_is_rejected) {
+  EXPECT_EQ(parse_error_of(std::string(1'000'000, '[')),
             "file: the JSON is nested too deeply, at byte 65");
 }
 
-TEST(Json, Damaged_text_is_read_or_refused_but_never_more) {
+TEST(Json, Randomly_damaged_text_is_either_rejected_or_survives_a_round_trip) {
   const std::string good =
       R"({"name": {"dtype": "F32", "shape": [2, 3], "data_offsets": [0, 24]}, "\u00e9": -1.5e2})";
   Random random(5);
@@ -127,9 +129,9 @@ TEST(Json, Damaged_text_is_read_or_refused_but_never_more) {
     for (uint64_t n = random.below(4); n > 0 && !text.empty(); --n) {
       text[random.below(text.size())] = static_cast<char>(random.below(256));
     }
-    // What was read can be written and read again.
-    refused += refusal(text) != "no error";
-    if (refusal(text) != "no error") continue;
+    // Any text that is accepted must survive being written and parsed again.
+    refused += parse_error_of(text) != "no error";
+    if (parse_error_of(text) != "no error") continue;
     const std::string again = to_text(parse_json(text, "file"));
     EXPECT_EQ(to_text(parse_json(again, "file")), again);
   }
@@ -138,8 +140,8 @@ TEST(Json, Damaged_text_is_read_or_refused_but_never_more) {
 
 void copy_without_memory() {
   const Json large = Json::Array{std::string(100 << 20, 'x')};
-  const rlimit nothing_more{};
-  ::setrlimit(RLIMIT_AS, &nothing_more);
+  const rlimit zero_limit{};
+  ::setrlimit(RLIMIT_AS, &zero_limit);
   try {
     to_text(Json(large));
   } catch (const std::bad_alloc&) {

@@ -10,22 +10,22 @@ namespace {
 constexpr std::array<std::string_view, 4> kKnown = {"sync.scheme", "sync.strict", "train.epochs",
                                                     "data.train"};
 
-TEST(Nearest, A_swap_of_neighbours_is_one_change) {
+TEST(Nearest, Swapping_adjacent_letters_counts_as_one_edit) {
   EXPECT_EQ(edit_distance("rate", "raet"), 1u);
   EXPECT_EQ(edit_distance("rate", "rate"), 0u);
   EXPECT_EQ(edit_distance("", "rate"), 4u);
   EXPECT_EQ(edit_distance("kitten", "sitting"), 3u);
 }
 
-TEST(Nearest, A_missing_letter_finds_its_key) {
+TEST(Nearest, A_key_is_found_despite_a_missing_letter) {
   EXPECT_EQ(nearest_name("sync.schem", kKnown), "sync.scheme");
 }
 
-TEST(Nearest, A_key_without_its_section_finds_it) {
+TEST(Nearest, A_key_is_found_without_its_section) {
   EXPECT_EQ(nearest_name("epochs", kKnown), "train.epochs");
 }
 
-TEST(Nearest, A_key_in_the_wrong_section_finds_the_right_one) {
+TEST(Nearest, A_key_is_found_despite_a_wrong_section) {
   EXPECT_EQ(nearest_name("model.epochs", kKnown), "train.epochs");
 }
 

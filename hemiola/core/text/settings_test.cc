@@ -9,17 +9,17 @@ namespace {
 
 enum class Colour : uint8_t { chosen, red, blue };
 
-// A part with a setting of each kind.
-struct Part {
+// The options of an imaginary component, with one setting of each kind.
+struct ExampleOptions {
   uint32_t count = 3;
   float rate = 0;
   Duration wait = seconds(2);
   Colour colour = Colour::chosen;
   std::vector<uint32_t> sizes;
-  struct Fall {
+  struct Decay {
     std::string text = "1";
     std::string name() const { return text; }
-  } fall;
+  } decay;
 
   Settings settings() {
     Settings s;
@@ -29,7 +29,8 @@ struct Part {
     s.add("a.colour", colour, {{"red", Colour::red}, {"blue", Colour::blue}}, "which");
     s.add("a.sizes", sizes, "how large").only("a.colour=blue");
     s.add(
-         "a.fall", fall, +[](std::string_view text) { return Fall{std::string(text)}; }, "way down")
+         "a.fall", decay, +[](std::string_view text) { return Decay{std::string(text)}; },
+         "way down")
         .or_number();
     return s;
   }
@@ -42,41 +43,41 @@ void set(Settings& settings, const char* key, const std::string& text) {
   s.set(value);
 }
 
-TEST(Settings, Values_arrive_in_the_options_and_read_as_they_were_written) {
-  Part part;
-  Settings settings = part.settings();
+TEST(Settings, Setting_a_value_updates_the_option_and_reads_back_as_the_same_text) {
+  ExampleOptions options;
+  Settings settings = options.settings();
   for (const auto& [key, text] :
        {std::pair("a.count", "7"), std::pair("a.rate", "0.25"), std::pair("a.wait", "60"),
         std::pair("a.colour", "blue"), std::pair("a.sizes", "256, 128")}) {
     set(settings, key, text);
     EXPECT_EQ(settings.find(key).setting->text(), text);
   }
-  EXPECT_EQ(part.count, 7u);
-  EXPECT_EQ(part.wait, seconds(60));
-  EXPECT_EQ(part.colour, Colour::blue);
-  EXPECT_EQ(part.sizes, (std::vector<uint32_t>{256, 128}));
+  EXPECT_EQ(options.count, 7u);
+  EXPECT_EQ(options.wait, seconds(60));
+  EXPECT_EQ(options.colour, Colour::blue);
+  EXPECT_EQ(options.sizes, (std::vector<uint32_t>{256, 128}));
   set(settings, "a.rate", "auto");
-  EXPECT_EQ(part.rate, 0);
+  EXPECT_EQ(options.rate, 0);
 }
 
-TEST(Settings, Some_texts_may_be_numbers) {
-  Part part;
-  Settings settings = part.settings();
-  Setting& fall = *settings.find("a.fall").setting;
-  EXPECT_FALSE(fall.allows(true));
+TEST(Settings, A_text_setting_with_or_number_also_accepts_numbers) {
+  ExampleOptions options;
+  Settings settings = options.settings();
+  Setting& decay = *settings.find("a.fall").setting;
+  EXPECT_FALSE(decay.allows(true));
   for (const auto& [value, written] : {std::pair(Written(0.5), "0.5"),
                                        {int64_t{1}, "1"},
                                        {"0.25", "0.25"},
                                        {"cosine", "\"cosine\""}}) {
-    ASSERT_TRUE(fall.allows(value));
-    fall.set(value);
-    EXPECT_EQ(fall.written(fall.text()), written);
+    ASSERT_TRUE(decay.allows(value));
+    decay.set(value);
+    EXPECT_EQ(decay.written(decay.text()), written);
   }
 }
 
-TEST(Settings, What_cannot_be_is_not_allowed) {
-  Part part;
-  Settings settings = part.settings();
+TEST(Settings, Invalid_values_and_unknown_keys_are_rejected) {
+  ExampleOptions options;
+  Settings settings = options.settings();
   const auto allowed = [&](const char* key, const Written& value) {
     return settings.find(key).setting->allows(value);
   };
@@ -90,12 +91,12 @@ TEST(Settings, What_cannot_be_is_not_allowed) {
   EXPECT_EQ(settings.find("a.b").setting, nullptr);
 }
 
-TEST(Settings, A_setting_is_in_force_while_its_condition_holds) {
-  Part part;
-  Settings settings = part.settings();
+TEST(Settings, A_conditional_setting_applies_only_while_its_condition_holds) {
+  ExampleOptions options;
+  Settings settings = options.settings();
   Setting& sizes = *settings.find("a.sizes").setting;
   EXPECT_EQ(settings.unmet(sizes), "a.colour = \"blue\", but that is \"auto\"");
-  part.colour = Colour::blue;
+  options.colour = Colour::blue;
   EXPECT_EQ(settings.unmet(sizes), "");
 }
 

@@ -8,7 +8,7 @@
 namespace hemiola::net {
 namespace {
 
-TEST(EtcdAccessTest, Endpoints_are_read_and_what_is_none_is_refused_with_an_example) {
+TEST(EtcdAccessTest, Valid_endpoints_are_parsed_and_malformed_ones_are_rejected) {
   EXPECT_EQ(etcd_endpoints("http://a:2379/, https://b:1"),
             (std::vector<std::string>{"http://a:2379", "https://b:1"}));
   for (const char* wrong : {"", "a:2379", "http://", "http://a/v3", "ftp://a"}) {
@@ -16,7 +16,7 @@ TEST(EtcdAccessTest, Endpoints_are_read_and_what_is_none_is_refused_with_an_exam
   }
 }
 
-TEST(EtcdAccessTest, Tls_needs_no_files_but_those_that_are_named_must_be_usable) {
+TEST(EtcdAccessTest, TLS_files_are_optional_but_must_be_usable_if_they_are_given) {
   EXPECT_NO_THROW(check_etcd_access({.endpoints = "https://a:1"}));
   EXPECT_THROW(check_etcd_access({.endpoints = "https://a:1", .ca = "/dev/null"}), Error);
   EXPECT_THROW(check_etcd_access({.endpoints = "https://a:1", .key = "client.key"}), Error);

@@ -11,9 +11,10 @@ namespace {
 
 using std::chrono::seconds;
 
-// Tries until the cluster has a majority.
+// Repeats `call` until it returns a value, up to about 100 times, because etcd answers only while
+// it has a quorum.
 template <class F>
-auto insist(F&& call) {
+auto retry_until_answered(F&& call) {
   for (int tries = 0; tries < 100; ++tries) {
     if (auto answer = call()) return answer;
     std::this_thread::sleep_for(std::chrono::milliseconds(100));
@@ -21,12 +22,12 @@ auto insist(F&& call) {
   return call();
 }
 
-TEST(SlowEtcdClientTest, A_value_of_any_bytes_is_written_only_over_the_revision_that_was_read) {
+TEST(SlowEtcdClientTest, Swap_writes_any_bytes_but_only_if_the_revision_is_unchanged) {
   SKIP_WITHOUT_ETCD();
   const EtcdForTest etcd;
   const std::atomic<bool> ended{false};
   EtcdClient client({etcd.endpoints()}, &ended);
-  const auto none = insist([&] { return client.get("k"); });
+  const auto none = retry_until_answered([&] { return client.get("k"); });
   ASSERT_TRUE(none) << client.why();
   EXPECT_EQ(none->revision, 0);
   for (size_t length = 0; length < 7; ++length) {
@@ -42,12 +43,12 @@ TEST(SlowEtcdClientTest, A_value_of_any_bytes_is_written_only_over_the_revision_
   }
 }
 
-TEST(SlowEtcdClientTest, What_hangs_on_a_lease_stays_while_it_is_renewed_and_goes_then) {
+TEST(SlowEtcdClientTest, A_leased_key_stays_while_the_lease_is_renewed_and_then_expires) {
   SKIP_WITHOUT_ETCD();
   const EtcdForTest etcd;
   const std::atomic<bool> ended{false};
   EtcdClient client({etcd.endpoints()}, &ended);
-  const auto lease = insist([&] { return client.lease(seconds(2)); });
+  const auto lease = retry_until_answered([&] { return client.lease(seconds(2)); });
   ASSERT_TRUE(lease) << client.why();
   EXPECT_EQ(client.swap("k", 0, "v", *lease), true);
   for (int i = 0; i < 4; ++i) {
@@ -55,7 +56,7 @@ TEST(SlowEtcdClientTest, What_hangs_on_a_lease_stays_while_it_is_renewed_and_goe
     EXPECT_TRUE(client.renew(*lease));
   }
   EXPECT_EQ(client.get("k")->lease, *lease);
-  const auto gone = insist([&] {
+  const auto gone = retry_until_answered([&] {
     const auto entry = client.get("k");
     return entry && entry->revision == 0 ? entry : std::nullopt;
   });
@@ -63,27 +64,27 @@ TEST(SlowEtcdClientTest, What_hangs_on_a_lease_stays_while_it_is_renewed_and_goe
   EXPECT_FALSE(client.renew(*lease));
 }
 
-TEST(SlowEtcdClientTest, Of_three_members_two_suffice_and_one_does_not) {
+TEST(SlowEtcdClientTest, Two_of_three_members_are_a_quorum_but_one_is_not) {
   SKIP_WITHOUT_ETCD();
   EtcdForTest etcd(3);
   const std::atomic<bool> ended{false};
   EtcdClient client({etcd.endpoints()}, &ended);
-  ASSERT_TRUE(insist([&] { return client.swap("k", 0, "v", 0); })) << client.why();
+  ASSERT_TRUE(retry_until_answered([&] { return client.swap("k", 0, "v", 0); })) << client.why();
   etcd.kill(0);
-  const auto still = insist([&] { return client.get("k"); });
-  ASSERT_TRUE(still) << client.why();
-  EXPECT_EQ(still->value, "v");
+  const auto entry = retry_until_answered([&] { return client.get("k"); });
+  ASSERT_TRUE(entry) << client.why();
+  EXPECT_EQ(entry->value, "v");
   etcd.kill(1);
   EXPECT_FALSE(client.get("k"));
   EXPECT_NE(client.why().find("http://127.0.0.1:"), std::string::npos) << client.why();
   etcd.start(1);
-  ASSERT_TRUE(insist([&] { return client.get("k"); })) << client.why();
+  ASSERT_TRUE(retry_until_answered([&] { return client.get("k"); })) << client.why();
 }
 
-TEST(EtcdClientTest, What_is_no_etcd_is_said_so) {
+TEST(EtcdClientTest, An_endpoint_that_never_answers_is_named_in_the_error) {
   const std::atomic<bool> ended{false};
-  const Listener nobody = Listener::open("tcp:127.0.0.1:0");
-  std::string address = "http://" + nobody.address().substr(4);
+  const Listener silent_listener = Listener::open("tcp:127.0.0.1:0");
+  std::string address = "http://" + silent_listener.address().substr(4);
   EtcdClient client({address}, &ended);
   EXPECT_FALSE(client.get("k"));  // it accepts the connection, but never answers
   EXPECT_NE(client.why().find(address), std::string::npos) << client.why();

@@ -15,10 +15,10 @@ using std::chrono::milliseconds;
 using std::chrono::seconds;
 using std::chrono::steady_clock;
 
-constexpr auto kLong = seconds(30);
+constexpr auto kWatchTimeout = seconds(30);
 
-bool begins_to_hold(EtcdWatch& watch) {
-  for (const auto end = steady_clock::now() + kLong; steady_clock::now() < end;) {
+bool becomes_established(EtcdWatch& watch) {
+  for (const auto end = steady_clock::now() + kWatchTimeout; steady_clock::now() < end;) {
     watch.wait(milliseconds(100));
     if (watch.holds()) return true;
   }
@@ -27,7 +27,7 @@ bool begins_to_hold(EtcdWatch& watch) {
 
 class SlowWatchTest : public testing::Test {
  protected:
-  // Tries until the cluster has a majority.
+  // Retries, because a write succeeds only once the etcd cluster has a quorum.
   void write(EtcdForTest& etcd, const std::string& key) {
     EtcdClient client({etcd.endpoints()}, &ended_);
     for (int tries = 0; tries < 100; ++tries) {
@@ -41,25 +41,25 @@ class SlowWatchTest : public testing::Test {
   const std::atomic<bool> ended_{false};
 };
 
-// Returns false if the change did not wake it.
-bool wakes(EtcdWatch& watch, const std::function<void()>& change) {
-  std::thread later([&] {
+// Calls `change` while the watch waits, and returns whether the wait ended before its timeout.
+bool is_woken_by(EtcdWatch& watch, const std::function<void()>& change) {
+  std::thread changer([&] {
     std::this_thread::sleep_for(milliseconds(50));
     change();
   });
   const auto begin = steady_clock::now();
-  watch.wait(kLong);
-  later.join();
-  return steady_clock::now() - begin < kLong;
+  watch.wait(kWatchTimeout);
+  changer.join();
+  return steady_clock::now() - begin < kWatchTimeout;
 }
 
-TEST_F(SlowWatchTest, Who_waits_for_a_key_wakes_when_it_changes_and_for_no_other) {
+TEST_F(SlowWatchTest, A_watch_wakes_when_its_key_changes_but_not_for_another_key) {
   SKIP_WITHOUT_ETCD();
   EtcdForTest etcd;
   EtcdWatch watch({etcd.endpoints()}, "k");
-  ASSERT_TRUE(begins_to_hold(watch));
+  ASSERT_TRUE(becomes_established(watch));
   for (int i = 0; i < 3; ++i) {
-    EXPECT_TRUE(wakes(watch, [&] { write(etcd, "k"); }));
+    EXPECT_TRUE(is_woken_by(watch, [&] { write(etcd, "k"); }));
   }
   write(etcd, "another");
   const auto begin = steady_clock::now();
@@ -68,29 +68,29 @@ TEST_F(SlowWatchTest, Who_waits_for_a_key_wakes_when_it_changes_and_for_no_other
   EXPECT_TRUE(watch.holds());
 }
 
-TEST_F(SlowWatchTest, When_the_member_that_tells_is_killed_another_one_does) {
+TEST_F(SlowWatchTest, A_watch_moves_to_another_etcd_member_when_its_member_is_killed) {
   SKIP_WITHOUT_ETCD();
   EtcdForTest etcd(3);
   EtcdWatch watch({etcd.endpoints()}, "k");
-  ASSERT_TRUE(begins_to_hold(watch));
+  ASSERT_TRUE(becomes_established(watch));
   write(etcd, "k");
   etcd.kill(0);
   for (int i = 0; i < 20 && watch.holds(); ++i) watch.wait(milliseconds(100));
-  ASSERT_TRUE(begins_to_hold(watch));
-  EXPECT_TRUE(wakes(watch, [&] { write(etcd, "k"); }));
+  ASSERT_TRUE(becomes_established(watch));
+  EXPECT_TRUE(is_woken_by(watch, [&] { write(etcd, "k"); }));
 }
 
-TEST_F(SlowWatchTest, Without_any_member_it_waits_as_long_as_it_is_reported_and_can_be_woken) {
+TEST_F(SlowWatchTest, Without_a_reachable_member_a_watch_waits_for_its_timeout_or_for_wake) {
   EtcdWatch watch({"http://127.0.0.1:1,http://127.0.0.1:2"}, "k");
   const auto begin = steady_clock::now();
   watch.wait(milliseconds(500));
   EXPECT_GE(steady_clock::now() - begin, milliseconds(500));
   EXPECT_FALSE(watch.holds());
-  EXPECT_TRUE(wakes(watch, [&] { watch.wake(); }));
-  watch.wake();  // before it waits
+  EXPECT_TRUE(is_woken_by(watch, [&] { watch.wake(); }));
+  watch.wake();  // a wake() before the wait() must not be lost
   const auto again = steady_clock::now();
-  watch.wait(kLong);
-  EXPECT_LT(steady_clock::now() - again, kLong);
+  watch.wait(kWatchTimeout);
+  EXPECT_LT(steady_clock::now() - again, kWatchTimeout);
 }
 
 }  // namespace

@@ -22,15 +22,15 @@ ExternalStorePlace place_in(const EtcdForTest& etcd) {
 }
 
 // Can read and write the job's key, but does not know the secret.
-class Stranger {
+class UnauthorisedWriter {
  public:
-  explicit Stranger(const EtcdForTest& etcd) : client_({etcd.endpoints()}, &ended_) {}
+  explicit UnauthorisedWriter(const EtcdForTest& etcd) : client_({etcd.endpoints()}, &ended_) {}
 
   KeyEntry get() { return client_.get(key_).value(); }
   void put(const std::string& value, int64_t lease = 0) {
     EXPECT_EQ(client_.swap(key_, get().revision, value, lease), true);
   }
-  // Lets the key expire.
+  // Deletes the key by letting it expire.
   void remove() {
     put("", client_.lease(std::chrono::seconds(1)).value());
     while (get().revision != 0) std::this_thread::sleep_for(std::chrono::milliseconds(50));
@@ -42,8 +42,10 @@ class Stranger {
   EtcdClient client_;
 };
 
-struct Listening {
-  explicit Listening(const EtcdForTest& etcd) : store(external_membership_store(place_in(etcd))) {
+// One node's connection to the store, with the events that it has reported.
+struct ObservedStore {
+  explicit ObservedStore(const EtcdForTest& etcd)
+      : store(external_membership_store(place_in(etcd))) {
     store->start([this](Event event) {
       const std::lock_guard lock(mutex);
       if (const auto* stored = std::get_if<MembershipStored>(&event))
@@ -52,11 +54,11 @@ struct Listening {
       changed.notify_all();
     });
   }
-  // Returns false if it did not happen within 20 s.
+  // Waits until `condition` is true. Returns false if that takes more than 20 s.
   template <class F>
-  bool await(F&& is_so) {
+  bool await(F&& condition) {
     std::unique_lock lock(mutex);
-    return changed.wait_for(lock, std::chrono::seconds(20), [&] { return is_so(*this); });
+    return changed.wait_for(lock, std::chrono::seconds(20), [&] { return condition(*this); });
   }
   int losses() {
     const std::lock_guard lock(mutex);
@@ -67,17 +69,17 @@ struct Listening {
     return memberships.back();
   }
   bool await_generation(uint32_t generation) {
-    return await([=](const Listening& l) {
+    return await([=](const ObservedStore& l) {
       return !l.memberships.empty() && l.memberships.back().generation == Generation{generation};
     });
   }
   // Proposes the membership once the store answers, and waits until it is stored.
-  bool stores(Generation after, const Membership& membership) {
-    if (!await([](const Listening& l) { return !l.memberships.empty(); })) return false;
+  bool propose_and_await(Generation after, const Membership& membership) {
+    if (!await([](const ObservedStore& l) { return !l.memberships.empty(); })) return false;
     store->propose({after, membership});
     return await_generation(membership.generation.value);
   }
-  size_t heard() {
+  size_t report_count() {
     const std::lock_guard lock(mutex);
     return memberships.size();
   }
@@ -93,53 +95,53 @@ Membership membership_of(uint32_t generation, uint32_t node) {
   return {Generation{generation}, {{NodeId{node}, "unix:/x", 1, WorkerId{0}, 5}}};
 }
 
-TEST(SlowEtcdStoreTest, Of_many_who_want_to_follow_the_same_membership_one_wins_and_all_hear_who) {
+TEST(SlowEtcdStoreTest, One_of_many_competing_proposals_wins_and_all_nodes_see_the_same_winner) {
   SKIP_WITHOUT_ETCD();
   const EtcdForTest etcd;
-  std::vector<std::unique_ptr<Listening>> all;
-  for (int i = 0; i < 6; ++i) all.push_back(std::make_unique<Listening>(etcd));
-  for (auto& one : all) ASSERT_TRUE(one->await_generation(0));
+  std::vector<std::unique_ptr<ObservedStore>> all;
+  for (int i = 0; i < 6; ++i) all.push_back(std::make_unique<ObservedStore>(etcd));
+  for (auto& client : all) ASSERT_TRUE(client->await_generation(0));
   for (uint32_t generation = 0; generation < 5; ++generation) {
     for (uint32_t n = 0; n < all.size(); ++n) {
       all[n]->store->propose({Generation{generation}, membership_of(generation + 1, n)});
     }
-    for (auto& one : all) ASSERT_TRUE(one->await_generation(generation + 1));
+    for (auto& client : all) ASSERT_TRUE(client->await_generation(generation + 1));
   }
-  const auto winners = [](Listening& l) {
+  const auto winners = [](ObservedStore& l) {
     const std::lock_guard lock(l.mutex);
     std::map<uint32_t, std::set<uint32_t>> found;
-    for (const Membership& v : l.memberships) {
-      if (!v.members.empty()) found[v.generation.value].insert(v.members[0].node.value);
+    for (const Membership& membership : l.memberships) {
+      if (!membership.members.empty())
+        found[membership.generation.value].insert(membership.members[0].node.value);
     }
     return found;
   };
   const auto first = winners(*all[0]);
   EXPECT_EQ(first.size(), 5u);
   for (const auto& [generation, nodes] : first)
-    EXPECT_EQ(nodes.size(), 1u) << "two memberships " << generation;
-  for (auto& one : all) {
-    for (const auto& [generation, nodes] : winners(*one)) EXPECT_EQ(nodes, first.at(generation));
+    EXPECT_EQ(nodes.size(), 1u) << "two memberships in generation " << generation;
+  for (auto& client : all) {
+    for (const auto& [generation, nodes] : winners(*client)) EXPECT_EQ(nodes, first.at(generation));
   }
 }
 
 TEST(SlowEtcdStoreTest, A_proposal_is_answered_even_when_it_changes_nothing) {
   SKIP_WITHOUT_ETCD();
   const EtcdForTest etcd;
-  Listening a(etcd);
+  ObservedStore a(etcd);
   ASSERT_TRUE(a.await_generation(0));
   a.store->propose({Generation{0}, membership_of(1, 1)});
   ASSERT_TRUE(a.await_generation(1));
-  const size_t before = a.heard();
+  const size_t before = a.report_count();
   a.store->propose({Generation{0}, membership_of(1, 9)});
-  ASSERT_TRUE(a.await([=](const Listening& l) { return l.memberships.size() > before; }));
+  ASSERT_TRUE(a.await([=](const ObservedStore& l) { return l.memberships.size() > before; }));
   EXPECT_EQ(a.last().members[0].node, NodeId{1});
 }
 
-TEST(SlowEtcdStoreTest,
-     One_killed_member_of_three_is_not_even_a_loss_and_memberships_still_change) {
+TEST(SlowEtcdStoreTest, The_membership_can_still_change_after_one_of_three_etcd_members_is_killed) {
   SKIP_WITHOUT_ETCD();
   EtcdForTest etcd(3);
-  Listening a(etcd);
+  ObservedStore a(etcd);
   ASSERT_TRUE(a.await_generation(0));
   a.store->propose({Generation{0}, membership_of(1, 1)});
   ASSERT_TRUE(a.await_generation(1));
@@ -158,47 +160,48 @@ TEST(SlowEtcdStoreTest,
   }
 }
 
-TEST(SlowEtcdStoreTest, An_etcd_that_was_away_still_knows_the_membership_and_both_are_said_once) {
+TEST(SlowEtcdStoreTest, An_outage_of_etcd_is_reported_once_and_the_membership_survives_it) {
   SKIP_WITHOUT_ETCD();
   EtcdForTest etcd;
-  Listening a(etcd);
+  ObservedStore a(etcd);
   ASSERT_TRUE(a.await_generation(0));
   a.store->propose({Generation{0}, membership_of(1, 1)});
   ASSERT_TRUE(a.await_generation(1));
   const int lost_before = a.losses();
   etcd.kill(0);
-  ASSERT_TRUE(a.await([=](const Listening& l) { return l.lost == lost_before + 1; }));
-  const size_t heard_before = a.heard();
+  ASSERT_TRUE(a.await([=](const ObservedStore& l) { return l.lost == lost_before + 1; }));
+  const size_t reports_before = a.report_count();
   etcd.start(0);
-  ASSERT_TRUE(a.await([=](const Listening& l) { return l.memberships.size() > heard_before; }));
+  ASSERT_TRUE(
+      a.await([=](const ObservedStore& l) { return l.memberships.size() > reports_before; }));
   EXPECT_EQ(a.last().generation, Generation{1});
   EXPECT_EQ(a.losses(), lost_before + 1);
 }
 
-TEST(SlowEtcdStoreTest, When_the_job_is_over_its_leader_says_so_and_who_slept_hears_it) {
+TEST(SlowEtcdStoreTest, Only_the_leader_can_record_the_end_of_the_job_and_a_new_run_can_follow) {
   SKIP_WITHOUT_ETCD();
   const EtcdForTest etcd;
-  Listening leader(etcd), other(etcd), sleeper(etcd);
+  ObservedStore leader(etcd), other(etcd), idle_node(etcd);
   ASSERT_TRUE(leader.await_generation(0));
   leader.store->propose({Generation{0}, membership_of(1, 3)});
   ASSERT_TRUE(other.await_generation(1));
-  ASSERT_TRUE(sleeper.await_generation(1));
+  ASSERT_TRUE(idle_node.await_generation(1));
   other.store->job_over(NodeId{4}, false);
-  Listening late(etcd);
-  EXPECT_TRUE(late.await_generation(1)) << "another than the leader took it away";
+  ObservedStore late(etcd);
+  EXPECT_TRUE(late.await_generation(1)) << "a node other than the leader ended the job";
   leader.store->job_over(NodeId{3}, true);
-  const auto hears_the_end = [](const Listening& l) {
+  const auto has_seen_the_end = [](const ObservedStore& l) {
     return !l.memberships.empty() && l.memberships.back().over() && l.memberships.back().finished;
   };
-  EXPECT_TRUE(sleeper.await(hears_the_end));
-  Listening next(etcd);
-  EXPECT_TRUE(next.await(hears_the_end));
-  sleeper.store->propose(
+  EXPECT_TRUE(idle_node.await(has_seen_the_end));
+  ObservedStore next(etcd);
+  EXPECT_TRUE(next.await(has_seen_the_end));
+  idle_node.store->propose(
       {Generation{0}, membership_of(1001, 8)});  // as if the membership had been lost
   next.store->propose({Generation{0}, membership_of(1, 9)});
   ASSERT_TRUE(next.await_generation(1));
   EXPECT_EQ(next.last().members[0].node, NodeId{9});
-  sleeper.store->propose({Generation{1}, membership_of(2, 3)});  // from the old job
+  idle_node.store->propose({Generation{1}, membership_of(2, 3)});  // from the old job
   next.store->propose({Generation{1}, membership_of(2, 9)});
   ASSERT_TRUE(next.await_generation(2));
   EXPECT_EQ(next.last().members[0].node, NodeId{9});
@@ -207,39 +210,41 @@ TEST(SlowEtcdStoreTest, When_the_job_is_over_its_leader_says_so_and_who_slept_he
 TEST(SlowEtcdStoreTest, A_forged_value_is_reported_once_as_no_membership_and_can_be_repaired) {
   SKIP_WITHOUT_ETCD();
   const EtcdForTest etcd;
-  Listening a(etcd);
-  ASSERT_TRUE(a.stores(Generation{0}, membership_of(1, 1)));
+  ObservedStore a(etcd);
+  ASSERT_TRUE(a.propose_and_await(Generation{0}, membership_of(1, 1)));
   const int lost_before = a.losses();
   const Bytes over = encode_membership(Membership{Generation{1000}, {}});
   for (int i = 0; i < 2; ++i) {
-    const size_t heard = a.heard();
-    Stranger(etcd).put({reinterpret_cast<const char*>(over.data()), over.size()});
-    ASSERT_TRUE(a.await([=](const Listening& l) { return l.memberships.size() > heard; }));
+    const size_t reports_before = a.report_count();
+    UnauthorisedWriter(etcd).put({reinterpret_cast<const char*>(over.data()), over.size()});
+    ASSERT_TRUE(
+        a.await([=](const ObservedStore& l) { return l.memberships.size() > reports_before; }));
     EXPECT_EQ(a.last().generation, Generation{0});
   }
   EXPECT_EQ(membership_stored_in(place_in(etcd))->generation, Generation{0});
-  ASSERT_TRUE(a.stores(Generation{0}, membership_of(3000, 1)));
+  ASSERT_TRUE(a.propose_and_await(Generation{0}, membership_of(3000, 1)));
   EXPECT_EQ(a.losses(), lost_before + 1);
-  EXPECT_NE(Stranger(etcd).get().lease, 0) << "the repaired membership would never expire";
+  EXPECT_NE(UnauthorisedWriter(etcd).get().lease, 0)
+      << "the repaired membership would never expire";
 }
 
 TEST(SlowEtcdStoreTest, The_end_of_an_earlier_run_cannot_be_replayed) {
   SKIP_WITHOUT_ETCD();
   const EtcdForTest etcd;
-  Stranger stranger(etcd);
-  Listening earlier(etcd);
-  ASSERT_TRUE(earlier.stores(Generation{0}, membership_of(1, 1)));
+  UnauthorisedWriter attacker(etcd);
+  ObservedStore earlier(etcd);
+  ASSERT_TRUE(earlier.propose_and_await(Generation{0}, membership_of(1, 1)));
   earlier.store->job_over(NodeId{1}, true);
-  Listening next(etcd);
+  ObservedStore next(etcd);
   ASSERT_TRUE(next.await_generation(2));
   ASSERT_TRUE(next.last().over());
-  const KeyEntry over = stranger.get();
-  ASSERT_TRUE(next.stores(Generation{0}, membership_of(1, 2)));
-  stranger.put(over.value);
+  const KeyEntry over = attacker.get();
+  ASSERT_TRUE(next.propose_and_await(Generation{0}, membership_of(1, 2)));
+  attacker.put(over.value);
   EXPECT_TRUE(next.await_generation(0));
 
-  stranger.remove();
-  while (stranger.get().version < over.version) stranger.put(over.value);
+  attacker.remove();
+  while (attacker.get().version < over.version) attacker.put(over.value);
   EXPECT_EQ(membership_stored_in(place_in(etcd))->generation, Generation{0})
       << "the same version of a new key";
 }
@@ -247,40 +252,40 @@ TEST(SlowEtcdStoreTest, The_end_of_an_earlier_run_cannot_be_replayed) {
 TEST(SlowEtcdStoreTest, Of_several_repairs_and_a_proposal_exactly_one_repair_wins) {
   SKIP_WITHOUT_ETCD();
   const EtcdForTest etcd;
-  Listening a(etcd), b(etcd), c(etcd);
-  ASSERT_TRUE(a.stores(Generation{0}, membership_of(1, 1)));
-  for (Listening* one : {&b, &c}) ASSERT_TRUE(one->await_generation(1));
-  Stranger(etcd).put("garbage");
-  for (Listening* one : {&a, &b, &c}) ASSERT_TRUE(one->await_generation(0));
-  const int64_t version = Stranger(etcd).get().version;
+  ObservedStore a(etcd), b(etcd), c(etcd);
+  ASSERT_TRUE(a.propose_and_await(Generation{0}, membership_of(1, 1)));
+  for (ObservedStore* client : {&b, &c}) ASSERT_TRUE(client->await_generation(1));
+  UnauthorisedWriter(etcd).put("garbage");
+  for (ObservedStore* client : {&a, &b, &c}) ASSERT_TRUE(client->await_generation(0));
+  const int64_t version = UnauthorisedWriter(etcd).get().version;
   c.store->propose({Generation{1}, membership_of(2, 1)});
   a.store->propose({Generation{0}, membership_of(1000, 1)});
   b.store->propose({Generation{0}, membership_of(2000, 2)});
-  for (Listening* one : {&a, &b, &c}) {
-    ASSERT_TRUE(one->await(
-        [](const Listening& l) { return l.memberships.back().generation > Generation{0}; }));
-    EXPECT_GE(one->last().generation, Generation{1000});
-    EXPECT_EQ(one->last().generation, a.last().generation);
+  for (ObservedStore* client : {&a, &b, &c}) {
+    ASSERT_TRUE(client->await(
+        [](const ObservedStore& l) { return l.memberships.back().generation > Generation{0}; }));
+    EXPECT_GE(client->last().generation, Generation{1000});
+    EXPECT_EQ(client->last().generation, a.last().generation);
   }
-  EXPECT_EQ(Stranger(etcd).get().version, version + 1);
+  EXPECT_EQ(UnauthorisedWriter(etcd).get().version, version + 1);
 }
 
 TEST(SlowEtcdStoreTest, A_node_that_has_missed_a_membership_leaves_the_repair_to_the_others) {
   SKIP_WITHOUT_ETCD();
   const EtcdForTest etcd;
-  Listening member(etcd);
+  ObservedStore member(etcd);
   Membership both = membership_of(1, 1);
   both.members.push_back({NodeId{2}, "unix:/y", 1, WorkerId{1}, 5});
-  ASSERT_TRUE(member.stores(Generation{0}, both));
+  ASSERT_TRUE(member.propose_and_await(Generation{0}, both));
 
   // The deposed node's store is suspended in its report of generation 1, until `wake` is set.
   std::promise<void> suspended, wake, loss;
-  std::vector<Generation> epochs;
+  std::vector<Generation> generations;
   auto deposed = external_membership_store(place_in(etcd));
   deposed->start([&](Event event) {
     if (const auto* stored = std::get_if<MembershipStored>(&event)) {
-      epochs.push_back(stored->membership.generation);
-      if (epochs.size() > 1) return;
+      generations.push_back(stored->membership.generation);
+      if (generations.size() > 1) return;
       suspended.set_value();
       wake.get_future().wait();
     } else if (std::get<StoreLost>(event).why.find("secret") != std::string::npos) {
@@ -288,30 +293,30 @@ TEST(SlowEtcdStoreTest, A_node_that_has_missed_a_membership_leaves_the_repair_to
     }
   });
   suspended.get_future().wait();
-  EXPECT_TRUE(member.stores(Generation{1}, membership_of(2, 2)));
-  Stranger(etcd).put("garbage");
+  EXPECT_TRUE(member.propose_and_await(Generation{1}, membership_of(2, 2)));
+  UnauthorisedWriter(etcd).put("garbage");
   EXPECT_TRUE(member.await_generation(0));
   both.generation = Generation{3000};
   deposed->propose({Generation{0}, both});
   wake.set_value();
   EXPECT_EQ(loss.get_future().wait_for(std::chrono::seconds(20)), std::future_status::ready);
   deposed.reset();
-  EXPECT_EQ(epochs, std::vector{Generation{1}});
-  EXPECT_TRUE(member.stores(Generation{0}, membership_of(1000, 2)));
+  EXPECT_EQ(generations, std::vector{Generation{1}});
+  EXPECT_TRUE(member.propose_and_await(Generation{0}, membership_of(1000, 2)));
 }
 
 TEST(SlowEtcdStoreTest, The_leader_records_the_end_of_the_job_over_a_forged_value) {
   SKIP_WITHOUT_ETCD();
   const EtcdForTest etcd;
-  Listening leader(etcd), sleeper(etcd);
-  ASSERT_TRUE(leader.stores(Generation{0}, membership_of(1, 1)));
-  Stranger(etcd).put("garbage");
+  ObservedStore leader(etcd), idle_node(etcd);
+  ASSERT_TRUE(leader.propose_and_await(Generation{0}, membership_of(1, 1)));
+  UnauthorisedWriter(etcd).put("garbage");
   leader.store->job_over(NodeId{1}, true);
-  ASSERT_TRUE(sleeper.await_generation(2));
-  EXPECT_TRUE(sleeper.last().over());
+  ASSERT_TRUE(idle_node.await_generation(2));
+  EXPECT_TRUE(idle_node.last().over());
 }
 
-TEST(EtcdStoreTest, Without_any_answer_a_node_does_not_begin) {
+TEST(EtcdStoreTest, Waiting_for_a_store_that_never_answers_returns_an_error) {
   EXPECT_TRUE(wait_for_store({{"http://127.0.0.1:1"}, "", test_signer()}, 0.3));
 }
 

@@ -84,7 +84,7 @@ TEST_F(FolderKeyTest, A_copy_of_an_authentic_file_is_not_authentic) {
   EXPECT_EQ(signer.verify(key->get().value()), std::nullopt);
 }
 
-TEST_F(FolderKeyTest, A_folder_that_cannot_be_created_is_an_error_of_the_settings) {
+TEST_F(FolderKeyTest, A_folder_that_cannot_be_created_is_a_configuration_error) {
   std::ofstream(folder_ + "/file").put('x');
   const auto key = key_in_folder(folder_ + "/file/folder", "key");
   EXPECT_FALSE(key->get());

@@ -44,8 +44,9 @@ class MembershipStoreTest : public testing::Test {
   pid_t service_ = 0;
 };
 
-struct Listener {
-  explicit Listener(const std::string& path) : store(membership_service_at(path)) {
+// One node's connection to the service, with the events that it has reported.
+struct ObservedService {
+  explicit ObservedService(const std::string& path) : store(membership_service_at(path)) {
     store->start([this](Event event) {
       const std::lock_guard lock(mutex);
       if (const auto* stored = std::get_if<MembershipStored>(&event))
@@ -54,11 +55,11 @@ struct Listener {
       changed.notify_all();
     });
   }
-  // Returns false if it did not happen within 10 s.
+  // Waits until `condition` is true. Returns false if that takes more than 10 s.
   template <class F>
-  bool await(F&& is_so) {
+  bool await(F&& condition) {
     std::unique_lock lock(mutex);
-    return changed.wait_for(lock, std::chrono::seconds(10), [&] { return is_so(*this); });
+    return changed.wait_for(lock, std::chrono::seconds(10), [&] { return condition(*this); });
   }
   std::pair<int, size_t> counts() {
     const std::lock_guard lock(mutex);
@@ -69,7 +70,7 @@ struct Listener {
     return memberships.back();
   }
   bool await_generation(uint32_t generation) {
-    return await([=](const Listener& l) {
+    return await([=](const ObservedService& l) {
       return !l.memberships.empty() && l.memberships.back().generation == Generation{generation};
     });
   }
@@ -81,18 +82,18 @@ struct Listener {
   std::unique_ptr<MembershipStore> store;
 };
 
-Membership membership_named(uint32_t generation, uint32_t node) {
+Membership single_node_membership(uint32_t generation, uint32_t node) {
   return {Generation{generation}, {{NodeId{node}, "unix:/x", 1, WorkerId{0}, 5}}};
 }
 
 TEST_F(MembershipStoreTest,
-       Of_two_who_want_to_follow_the_same_membership_one_wins_and_both_hear_who) {
+       One_of_two_competing_proposals_wins_and_both_nodes_see_the_same_winner) {
   start_service();
-  Listener a(path()), b(path());
+  ObservedService a(path()), b(path());
   ASSERT_TRUE(a.await_generation(0));
   ASSERT_TRUE(b.await_generation(0));
-  a.store->propose({Generation{0}, membership_named(1, 1)});
-  b.store->propose({Generation{0}, membership_named(1, 2)});
+  a.store->propose({Generation{0}, single_node_membership(1, 1)});
+  b.store->propose({Generation{0}, single_node_membership(1, 2)});
   ASSERT_TRUE(a.await_generation(1));
   ASSERT_TRUE(b.await_generation(1));
   EXPECT_EQ(a.last().members[0].node, b.last().members[0].node);
@@ -100,27 +101,29 @@ TEST_F(MembershipStoreTest,
 
 TEST_F(MembershipStoreTest, A_service_that_is_killed_and_started_again_still_knows_the_membership) {
   start_service();
-  Listener a(path());
+  ObservedService a(path());
   ASSERT_TRUE(a.await_generation(0));
-  a.store->propose({Generation{0}, membership_named(1, 1)});
+  a.store->propose({Generation{0}, single_node_membership(1, 1)});
   ASSERT_TRUE(a.await_generation(1));
-  const auto [lost_before, heard_before] = a.counts();
+  const auto [lost_before, reports_before] = a.counts();
   kill_service();
-  ASSERT_TRUE(a.await([before = lost_before](const Listener& l) { return l.lost > before; }));
+  ASSERT_TRUE(
+      a.await([before = lost_before](const ObservedService& l) { return l.lost > before; }));
   start_service();
-  ASSERT_TRUE(a.await(
-      [before = heard_before](const Listener& l) { return l.memberships.size() > before; }));
+  ASSERT_TRUE(a.await([before = reports_before](const ObservedService& l) {
+    return l.memberships.size() > before;
+  }));
   EXPECT_EQ(a.last().generation, Generation{1});
   a.store->propose(
-      {Generation{0}, membership_named(1, 9)});  // from a node that was suspended meanwhile
-  a.store->propose({Generation{1}, membership_named(2, 1)});
+      {Generation{0}, single_node_membership(1, 9)});  // from a node that was suspended meanwhile
+  a.store->propose({Generation{1}, single_node_membership(2, 1)});
   ASSERT_TRUE(a.await_generation(2));
   EXPECT_EQ(a.last().members[0].node, NodeId{1});
 }
 
-TEST_F(MembershipStoreTest, Without_a_service_it_is_said_once_and_tried_until_there_is_one) {
-  Listener a(path());
-  ASSERT_TRUE(a.await([](const Listener& l) { return l.lost == 1; }));
+TEST_F(MembershipStoreTest, A_missing_service_is_reported_once_and_retried_until_it_starts) {
+  ObservedService a(path());
+  ASSERT_TRUE(a.await([](const ObservedService& l) { return l.lost == 1; }));
   start_service();
   ASSERT_TRUE(a.await_generation(0));
   EXPECT_EQ(a.counts().first, 1);

@@ -10,7 +10,7 @@
 namespace hemiola::net {
 namespace {
 
-TEST(Questions, Each_gets_its_answer) {
+TEST(Questions, Each_question_is_answered_while_the_server_exists) {
   std::string folder = "/tmp/hemiola-questions-XXXXXX";
   ASSERT_NE(::mkdtemp(folder.data()), nullptr);
   const std::string path = folder + "/socket";

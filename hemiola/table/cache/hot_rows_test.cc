@@ -7,7 +7,7 @@
 namespace hemiola::table {
 namespace {
 
-// Each clock uses the five keys from `first` on, and 95 keys that never come again.
+// Each clock uses the five keys from `first` on, and 95 keys that are never used again.
 void count_clocks(HotRows& rows, uint64_t first, int clocks, Random& random) {
   for (int clock = 0; clock < clocks; ++clock) {
     std::vector<Key> keys;

@@ -25,7 +25,7 @@ TEST(Intents, An_early_intent_becomes_active_just_in_time_and_expires_at_its_las
   EXPECT_EQ(intents.expire(kOnlyWorker, Clock{102}).size(), 1u);
 }
 
-TEST(Intents, An_intent_that_is_over_never_becomes_active) {
+TEST(Intents, An_expired_intent_never_becomes_active) {
   Intents intents(Place{});
   intents.add(kOnlyWorker, intent_for(1, 3));
   EXPECT_TRUE(intents.activate(kOnlyWorker, Clock{3}, {}).empty());

@@ -28,7 +28,7 @@ TEST(PushLog, Keeps_a_push_until_its_owner_reports_it_safe) {
   EXPECT_EQ(log.bytes(), 0u);
 }
 
-TEST(PushLog, A_resent_push_is_safe_only_at_all_its_new_owners) {
+TEST(PushLog, A_resent_push_is_safe_only_when_all_its_new_owners_report_it_safe) {
   PushLog log;
   log.begin_generation(2);
   log_push(log, 1);

@@ -8,7 +8,7 @@
 namespace hemiola {
 namespace {
 
-std::string mistake(std::string_view text) {
+std::string sampling_parse_error(std::string_view text) {
   try {
     parse_sampling(text);
   } catch (const Error& error) {
@@ -17,7 +17,7 @@ std::string mistake(std::string_view text) {
   return "";
 }
 
-TEST(SamplingTest, What_is_written_is_read_back) {
+TEST(SamplingTest, Every_rule_name_survives_a_round_trip) {
   for (const char* text : {"independent", "pool(16, 250)", "pool(1, 3)", "postponed", "local"}) {
     EXPECT_EQ(parse_sampling(text).name(), text);
   }
@@ -32,16 +32,16 @@ TEST(SamplingTest, Each_rule_says_what_it_preserves) {
   EXPECT_EQ(parse_sampling("local").preserves(), "none");
 }
 
-TEST(SamplingTest, A_mistake_is_answered_with_what_would_be_right) {
-  EXPECT_EQ(mistake("naive"),
+TEST(SamplingTest, An_invalid_rule_is_rejected_with_the_valid_choices) {
+  EXPECT_EQ(sampling_parse_error("naive"),
             "unknown sampling `naive`: use independent, pool, pool(U, G), postponed or local");
   for (const char* text : {"pool(", "pool()", "pool(3)", "pool(3,)", "pool(3, 4", "pool(3, 4) ",
                            "pool(-1, 4)", "pool(x, 4)", "pool(3; 4)", "pool(99999999999, 4)"}) {
-    EXPECT_NE(mistake(text).find("as in `pool(16, 250)`"), std::string::npos) << text;
+    EXPECT_NE(sampling_parse_error(text).find("as in `pool(16, 250)`"), std::string::npos) << text;
   }
-  EXPECT_EQ(mistake("pool(0, 9)"),
+  EXPECT_EQ(sampling_parse_error("pool(0, 9)"),
             "`pool(0, 9)` would use a draw 0 times; it must be 1 to 10000 times");
-  EXPECT_EQ(mistake("pool(9, 0)"),
+  EXPECT_EQ(sampling_parse_error("pool(9, 0)"),
             "`pool(9, 0)` has groups of 0 draws; they must have 1 to 10000000");
 }
 
@@ -53,8 +53,8 @@ std::vector<TableOptions> one_table(const char* staleness, bool strict = false) 
   return {table};
 }
 
-std::string refusal(uint32_t table, uint32_t first, uint32_t count, SamplingRule rule = {},
-                    bool strict = false, uint32_t nodes = 2) {
+std::string sampler_setup_error(uint32_t table, uint32_t first, uint32_t count,
+                                SamplingRule rule = {}, bool strict = false, uint32_t nodes = 2) {
   const SamplerSpec spec{"negatives", TableId{table}, Key{first}, count, nullptr};
   try {
     TableSet({one_table("bsp", strict), {{spec}, rule, 1}}, {NodeId{0}, nodes, 1});
@@ -64,30 +64,30 @@ std::string refusal(uint32_t table, uint32_t first, uint32_t count, SamplingRule
   return "";
 }
 
-TEST(SamplingTest, A_sampler_draws_from_a_table_that_there_is_and_from_keys_that_it_has) {
-  EXPECT_EQ(refusal(0, 2, 8), "");
-  EXPECT_EQ(refusal(1, 0, 5),
+TEST(SamplingTest, A_sampler_must_draw_from_an_existing_table_and_from_keys_within_it) {
+  EXPECT_EQ(sampler_setup_error(0, 2, 8), "");
+  EXPECT_EQ(sampler_setup_error(1, 0, 5),
             "sampler `negatives` draws from table number 1, but there are 1 tables");
-  EXPECT_EQ(refusal(0, 2, 9),
+  EXPECT_EQ(sampler_setup_error(0, 2, 9),
             "sampler `negatives` draws keys up to 10 from table `words`, which has 10 rows");
-  EXPECT_EQ(refusal(0, 2, UINT32_MAX),
+  EXPECT_EQ(sampler_setup_error(0, 2, UINT32_MAX),
             "sampler `negatives` draws keys up to 4294967296 from table `words`, which has 10 "
             "rows");
-  EXPECT_EQ(refusal(0, 2, 0), "sampler `negatives` has no keys to draw from");
+  EXPECT_EQ(sampler_setup_error(0, 2, 0), "sampler `negatives` has no keys to draw from");
 }
 
-TEST(SamplingTest, What_depends_on_which_rows_have_come_is_refused_where_bits_must_repeat) {
+TEST(SamplingTest, Timing_dependent_sampling_is_rejected_for_a_strict_table_on_several_nodes) {
   const bool strict = true;
   for (const char* rule : {"postponed", "local"}) {
     EXPECT_EQ(
-        refusal(0, 0, 10, parse_sampling(rule), strict),
+        sampler_setup_error(0, 0, 10, parse_sampling(rule), strict),
         std::string(
             "table `words` is strict, so its results must be the same each time, but sampling `") +
             rule + "` depends on which rows have arrived; use independent or pool");
-    EXPECT_EQ(refusal(0, 0, 10, parse_sampling(rule), !strict), "");
-    EXPECT_EQ(refusal(0, 0, 10, parse_sampling(rule), strict, 1), "");
+    EXPECT_EQ(sampler_setup_error(0, 0, 10, parse_sampling(rule), !strict), "");
+    EXPECT_EQ(sampler_setup_error(0, 0, 10, parse_sampling(rule), strict, 1), "");
   }
-  EXPECT_EQ(refusal(0, 0, 10, parse_sampling("pool"), strict), "");
+  EXPECT_EQ(sampler_setup_error(0, 0, 10, parse_sampling("pool"), strict), "");
 }
 
 }  // namespace

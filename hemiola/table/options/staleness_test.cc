@@ -15,14 +15,14 @@ TEST(Staleness, Each_scheme_is_read_and_written_by_its_name) {
   EXPECT_EQ(parse_staleness("shared").name(), "async");
 }
 
-TEST(Staleness, An_unknown_scheme_is_answered_with_those_that_exist) {
+TEST(Staleness, An_unknown_scheme_is_rejected) {
   for (const char* wrong :
        {"", "sync", "ssp", "ssp()", "ssp(-1)", "ssp(x)", "essp(1", "ssp(1.5)"}) {
     EXPECT_THROW(parse_staleness(wrong), Error) << wrong;
   }
 }
 
-TEST(Staleness, A_read_needs_what_the_bound_leaves_and_never_less_than_the_last_barrier) {
+TEST(Staleness, A_read_needs_its_clock_minus_the_bound_but_at_least_the_last_barrier) {
   const StalenessRule ssp{.bound = 3};
   EXPECT_EQ(ssp.needed(Clock{10}, Clock{0}), Clock{7});
   EXPECT_EQ(ssp.needed(Clock{2}, Clock{0}), Clock{0});

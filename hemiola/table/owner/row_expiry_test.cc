@@ -29,7 +29,7 @@ TEST_F(RowExpiry, A_row_still_expires_after_the_count_of_steps_has_gone_back) {
   EXPECT_TRUE(expires_at(15));
 }
 
-TEST_F(RowExpiry, A_date_that_no_float_can_hold_makes_no_row_expire_early) {
+TEST_F(RowExpiry, A_step_count_that_a_float_cannot_hold_exactly_makes_no_row_expire_early) {
   constexpr uint64_t kLate = (uint64_t{1} << 32) + 100;
   for (const uint64_t step : {kLate, kLate + 9}) EXPECT_FALSE(expires_at(step));
   EXPECT_TRUE(expires_at(kLate + 1000));

@@ -7,7 +7,7 @@
 namespace hemiola::table {
 namespace {
 
-// The number in the job, not the rank, of each partition's home.
+// Returns the home of each partition as the node's number in the job, rather than as its rank.
 std::vector<uint32_t> home_numbers(const std::vector<uint32_t>& members) {
   const Place place{NodeId{0}, static_cast<uint32_t>(members.size())};
   std::vector<uint32_t> numbers;
@@ -16,7 +16,7 @@ std::vector<uint32_t> home_numbers(const std::vector<uint32_t>& members) {
   return numbers;
 }
 
-TEST(Layout, Only_the_partitions_of_the_node_that_comes_or_goes_move_and_shares_stay_even) {
+TEST(Layout, Only_partitions_of_a_joining_or_leaving_node_move_and_shares_stay_even) {
   const std::vector<uint32_t> before = home_numbers({0, 1, 2, 3});
   for (const std::vector<uint32_t>& members : {std::vector<uint32_t>{0, 1, 3}, {0, 1, 2, 3, 4}}) {
     const std::vector<uint32_t> after = home_numbers(members);

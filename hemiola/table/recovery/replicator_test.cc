@@ -8,7 +8,7 @@ namespace hemiola::table {
 namespace {
 
 // The membership changes before the owner has sent the whole partition to its backup.
-TEST(Replicator, A_backup_from_before_a_rewrite_cannot_catch_up_from_the_changes) {
+TEST(Replicator, A_backup_from_before_a_rewrite_is_treated_as_stale) {
   const Place place{NodeId{0}, 2};
   TableSet tables({.tables = {{.spec = {"table", 0, 4}}}, .copies = 2}, place);
   NodeTable& table = tables[TableId{0}];

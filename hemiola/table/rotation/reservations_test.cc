@@ -27,7 +27,7 @@ TEST(Reservations, A_worker_reserves_further_ahead_when_it_has_nothing_to_train_
   EXPECT_FALSE(reservations.begin_use(kReserver));
 }
 
-TEST(Reservations, Others_wait_from_the_grant_until_the_release) {
+TEST(Reservations, Other_reservations_wait_from_the_grant_of_a_partition_until_its_release) {
   Reservations reservations;
   reservations.choose(kReserver, partitions_from(0));
   const PartitionRequest other{2, NodeId{1}, WorkerId{1}};

@@ -9,8 +9,8 @@
 namespace hemiola {
 namespace {
 
-struct Ahead {
-  explicit Ahead(const char* rule, uint32_t keys = 1000)
+struct AheadSamplerSetup {
+  explicit AheadSamplerSetup(const char* rule, uint32_t keys = 1000)
       : distribution(unigram_keys(keys)),
         rows(keys),
         sampler(parse_sampling(rule), kTable, distribution, 5, rows) {}
@@ -33,10 +33,10 @@ struct Ahead {
   AheadSampler sampler;
 };
 
-TEST(AheadSamplerTest, What_is_announced_is_intended_for_its_clocks_and_given_in_that_order) {
-  Ahead ahead("independent");
-  Random weather(1);
-  ahead.rows.scatter(0.5, weather);
+TEST(AheadSamplerTest, Announced_keys_are_prefetched_for_their_clocks_and_drawn_in_order) {
+  AheadSamplerSetup ahead("independent");
+  Random random(1);
+  ahead.rows.scatter(0.5, random);
   Announcement first = ahead.announce(50, Clock{3}, Clock{9});
   Announcement second = ahead.announce(70, Clock{5}, Clock{6});
   ASSERT_EQ(ahead.rows.intents.size(), 2U);
@@ -50,10 +50,10 @@ TEST(AheadSamplerTest, What_is_announced_is_intended_for_its_clocks_and_given_in
   EXPECT_EQ(drawn, ahead.rows.intents[0].keys);
 }
 
-TEST(AheadSamplerTest, Postponed_draws_come_last_and_in_their_order) {
-  Ahead ahead("postponed");
-  Random weather(1);
-  ahead.rows.scatter(0.4, weather);
+TEST(AheadSamplerTest, Postponed_keys_come_last_and_keep_their_order) {
+  AheadSamplerSetup ahead("postponed");
+  Random random(1);
+  ahead.rows.scatter(0.4, random);
   Announcement a = ahead.announce(500);
   std::vector<Key> expected = ahead.rows.intents[0].keys;
   std::stable_partition(expected.begin(), expected.end(),
@@ -65,16 +65,16 @@ TEST(AheadSamplerTest, Postponed_draws_come_last_and_in_their_order) {
   EXPECT_EQ(drawn, expected);
 }
 
-TEST(AheadSamplerTest, All_that_was_announced_is_used_however_rows_come_and_go) {
-  Ahead ahead("postponed");
-  Random weather(1);
+TEST(AheadSamplerTest, Every_announced_key_is_drawn_while_rows_arrive_and_leave) {
+  AheadSamplerSetup ahead("postponed");
+  Random random(1);
   for (int round = 0; round < 300; ++round) {
     ahead.rows.intents.clear();
-    Announcement a = ahead.announce(1 + static_cast<uint32_t>(weather.below(300)));
+    Announcement a = ahead.announce(1 + static_cast<uint32_t>(random.below(300)));
     std::vector<Key> announced = ahead.rows.intents[0].keys, drawn;
     while (a.left > 0) {
-      ahead.rows.scatter(weather.uniform(), weather);
-      const auto n = 1 + static_cast<uint32_t>(weather.below(std::min(a.left, 100U)));
+      ahead.rows.scatter(random.uniform(), random);
+      const auto n = 1 + static_cast<uint32_t>(random.below(std::min(a.left, 100U)));
       for (const Key key : ahead.draw(a, n)) drawn.push_back(key);
     }
     std::sort(announced.begin(), announced.end());
@@ -83,27 +83,28 @@ TEST(AheadSamplerTest, All_that_was_announced_is_used_however_rows_come_and_go) 
   }
 }
 
-TEST(AheadSamplerTest, Nothing_is_waited_for_when_no_row_is_here) {
-  Ahead ahead("postponed");
-  Random weather(1);
-  ahead.rows.scatter(0, weather);
+TEST(AheadSamplerTest, Drawing_does_not_wait_when_no_row_is_local) {
+  AheadSamplerSetup ahead("postponed");
+  Random random(1);
+  ahead.rows.scatter(0, random);
   Announcement a = ahead.announce(300);
   EXPECT_EQ(ahead.draw(a, 300), ahead.rows.intents[0].keys);
-  EXPECT_EQ(ahead.rows.looked_at, 300U);  // each once
+  EXPECT_EQ(ahead.rows.looked_at, 300U);  // each key is checked once
 }
 
-// One announcement alone promises nothing: rare rows are seldom here, and so come last.
-TEST(AheadSamplerTest, The_first_draws_of_postponed_announcements_have_other_frequencies) {
-  Ahead ahead("postponed");
+// The frequencies are right only over whole announcements. The rows of the rare keys are on other
+// nodes in this test, so those keys come last.
+TEST(AheadSamplerTest, Postponing_biases_the_first_draws_but_not_whole_announcements) {
+  AheadSamplerSetup ahead("postponed");
   for (uint32_t k = 100; k < 1000; ++k) ahead.rows.set(k, false);
-  std::vector<Key> firsts, all;
+  std::vector<Key> first_draws, all;
   for (int i = 0; i < 10'000; ++i) {
     Announcement a = ahead.announce(100);
-    for (const Key key : ahead.draw(a, 10)) firsts.push_back(key);
-    all.insert(all.end(), firsts.end() - 10, firsts.end());
+    for (const Key key : ahead.draw(a, 10)) first_draws.push_back(key);
+    all.insert(all.end(), first_draws.end() - 10, first_draws.end());
     for (const Key key : ahead.draw(a, 90)) all.push_back(key);
   }
-  EXPECT_GT(marginal_misfit(firsts, ahead.distribution), 10 * kFar);
+  EXPECT_GT(marginal_misfit(first_draws, ahead.distribution), 10 * kFar);
   EXPECT_LT(std::abs(marginal_misfit(all, ahead.distribution)), kFar);
 }
 

@@ -10,8 +10,8 @@ namespace {
 constexpr uint32_t kKeys = 1000;
 using Way = LocalSampler::Way;
 
-struct Local {
-  explicit Local(const SamplerSpec& spec)
+struct LocalSamplerSetup {
+  explicit LocalSamplerSetup(const SamplerSpec& spec)
       : distribution(spec), rows(kKeys), sampler(kTable, distribution, 5, rows) {}
 
   std::vector<double> shares() const {
@@ -21,20 +21,22 @@ struct Local {
     }
     return all;
   }
-  // How far draws are from the distribution restricted to what is here.
-  double misfit_of(Sampler& drawn, size_t draws, uint32_t at_once = 7) const {
-    const auto keys = draw_many(drawn, draws, 1000, at_once);
+  // How far the draws are from the distribution restricted to the local rows.
+  double misfit_of(Sampler& tested_sampler, size_t draws, uint32_t at_once = 7) const {
+    const auto keys = draw_many(tested_sampler, draws, 1000, at_once);
     const auto expected = shares();
     return std::abs(misfit(counts_of(keys, expected.size()), expected));
   }
-  void settle() { draw_many(sampler, 5 * kKeys); }
+  // Draws enough keys for the sampler to adapt its method and its index to the local rows.
+  void warm_up() { draw_many(sampler, 5 * kKeys); }
 
   Distribution distribution;
   RowsForTest rows;
   LocalSampler sampler;
 };
 
-// What the rule must not do: if the row is not here, go on to the next key whose row is.
+// A deliberately biased sampler, as a negative control. If the row of a drawn key is not local, it
+// takes the next key whose row is.
 class WalkingSampler final : public Sampler {
  public:
   WalkingSampler(const Distribution& distribution, SampledRows& rows)
@@ -63,14 +65,14 @@ const std::vector<SamplerSpec>& local_specs() {
   return all;
 }
 
-TEST(LocalSamplerTest, Draws_have_the_distribution_of_what_is_here_by_either_way) {
-  Random weather(1);
+TEST(LocalSamplerTest, Both_methods_follow_the_distribution_restricted_to_local_rows) {
+  Random random(1);
   for (const SamplerSpec& spec : local_specs()) {
     for (const double chance : {1.0, 0.5, 0.2, 0.05, 0.02}) {
-      Local local(spec);
-      local.rows.scatter(chance, weather);
-      local.rows.set(0, false);  // a draw in ten when the distribution is zipf's
-      local.settle();
+      LocalSamplerSetup local(spec);
+      local.rows.scatter(chance, random);
+      local.rows.set(0, false);  // the most frequent key of the Zipf distributions
+      local.warm_up();
       EXPECT_EQ(local.sampler.way(), chance > 0.15 ? Way::rejection : Way::index) << chance;
       for (const uint32_t at_once : {1U, 7U, 1000U}) {
         EXPECT_LT(local.misfit_of(local.sampler, 400'000, at_once), kFar)
@@ -80,118 +82,118 @@ TEST(LocalSamplerTest, Draws_have_the_distribution_of_what_is_here_by_either_way
   }
 }
 
-TEST(LocalSamplerTest, The_test_notices_walks_to_the_next_row_that_is_here) {
-  Random weather(1);
+TEST(LocalSamplerTest, The_frequency_check_detects_a_sampler_that_takes_the_next_local_row) {
+  Random random(1);
   for (const SamplerSpec& spec : local_specs()) {
-    Local local(spec);
-    local.rows.scatter(0.5, weather);
+    LocalSamplerSetup local(spec);
+    local.rows.scatter(0.5, random);
     WalkingSampler walking(local.distribution, local.rows);
     EXPECT_GT(local.misfit_of(walking, 400'000), 10 * kFar) << spec.name;
   }
 }
 
-TEST(LocalSamplerTest, Pairs_of_draws_are_independent_by_either_way) {
+TEST(LocalSamplerTest, Successive_draws_are_independent_with_both_methods) {
   for (const double chance : {0.6, 0.1}) {
-    Local local(uniform_keys(kKeys));
-    Random weather(4);
-    local.rows.scatter(0, weather);
+    LocalSamplerSetup local(uniform_keys(kKeys));
+    Random random(4);
+    local.rows.scatter(0, random);
     for (uint32_t k = 0; k < kKeys * chance; ++k) local.rows.set(k, true);
-    local.settle();
+    local.warm_up();
     std::vector<double> cells(100);
     const auto keys = draw_many(local.sampler, 1'000'000);
-    const auto tenth = [&](Key key) {
+    const auto decile = [&](Key key) {
       return static_cast<size_t>(key.value * 10 / (kKeys * chance));
     };
-    for (size_t i = 0; i < keys.size(); i += 2) ++cells[tenth(keys[i]) * 10 + tenth(keys[i + 1])];
+    for (size_t i = 0; i < keys.size(); i += 2) ++cells[decile(keys[i]) * 10 + decile(keys[i + 1])];
     EXPECT_LT(std::abs(misfit(cells, std::vector<double>(100, 1.0))), kFar);
   }
 }
 
-TEST(LocalSamplerTest, Rows_that_leave_are_not_drawn_any_more_and_the_rest_stays_exact) {
+TEST(LocalSamplerTest, Rows_that_leave_are_not_drawn_and_the_others_keep_their_proportions) {
   for (const double chance : {0.5, 0.1}) {
-    Local local(unigram_keys(kKeys));
-    Random weather(2);
-    local.rows.scatter(chance, weather);
-    local.settle();
+    LocalSamplerSetup local(unigram_keys(kKeys));
+    Random random(2);
+    local.rows.scatter(chance, random);
+    local.warm_up();
     for (int round = 0; round < 5; ++round) {
       for (int i = 0; i < 300; ++i)
-        local.rows.set(static_cast<uint32_t>(weather.below(kKeys)), false);
+        local.rows.set(static_cast<uint32_t>(random.below(kKeys)), false);
       EXPECT_LT(local.misfit_of(local.sampler, 200'000), kFar) << round;
     }
   }
 }
 
-TEST(LocalSamplerTest, Rows_that_come_are_drawn_at_once_by_rejection) {
-  Local local(unigram_keys(kKeys));
-  Random weather(2);
+TEST(LocalSamplerTest, Rejection_sampling_draws_newly_arrived_rows_immediately) {
+  LocalSamplerSetup local(unigram_keys(kKeys));
+  Random random(2);
   for (int round = 0; round < 5; ++round) {
-    local.rows.scatter(0.5 + 0.1 * round, weather);
+    local.rows.scatter(0.5 + 0.1 * round, random);
     EXPECT_LT(local.misfit_of(local.sampler, 200'000), kFar) << round;
     EXPECT_EQ(local.sampler.way(), Way::rejection);
   }
 }
 
-TEST(LocalSamplerTest, Rows_that_come_are_drawn_with_the_next_index) {
-  Local local(unigram_keys(kKeys));
-  Random weather(2);
-  local.rows.scatter(0.05, weather);
-  local.settle();
+TEST(LocalSamplerTest, Newly_arrived_rows_are_drawn_after_the_index_is_rebuilt) {
+  LocalSamplerSetup local(unigram_keys(kKeys));
+  Random random(2);
+  local.rows.scatter(0.05, random);
+  local.warm_up();
   for (int round = 0; round < 5; ++round) {
-    local.rows.scatter(0.08, weather);
+    local.rows.scatter(0.08, random);
     const uint64_t builds = local.sampler.builds();
-    local.settle();
+    local.warm_up();
     EXPECT_GT(local.sampler.builds(), builds);
     EXPECT_LT(local.misfit_of(local.sampler, 200'000), kFar) << round;
     EXPECT_EQ(local.sampler.way(), Way::index);
   }
 }
 
-TEST(LocalSamplerTest, The_index_is_left_when_much_is_here_again) {
-  Local local(unigram_keys(kKeys));
-  Random weather(2);
-  local.rows.scatter(0.05, weather);
-  local.settle();
+TEST(LocalSamplerTest, Rejection_sampling_resumes_when_most_rows_are_local_again) {
+  LocalSamplerSetup local(unigram_keys(kKeys));
+  Random random(2);
+  local.rows.scatter(0.05, random);
+  local.warm_up();
   EXPECT_EQ(local.sampler.way(), Way::index);
-  local.rows.scatter(0.9, weather);
-  local.settle();
+  local.rows.scatter(0.9, random);
+  local.warm_up();
   EXPECT_EQ(local.sampler.way(), Way::rejection);
   EXPECT_LT(local.misfit_of(local.sampler, 200'000), kFar);
 }
 
-TEST(LocalSamplerTest, Where_nothing_is_here_draws_are_independent_until_something_comes) {
-  Local local(unigram_keys(kKeys));
-  Random weather(2);
-  local.rows.scatter(0, weather);
-  local.rows.set(3, true);  // has no weight
+TEST(LocalSamplerTest, The_whole_distribution_is_used_until_a_drawable_row_is_local) {
+  LocalSamplerSetup local(unigram_keys(kKeys));
+  Random random(2);
+  local.rows.scatter(0, random);
+  local.rows.set(3, true);  // this key has the weight 0
   const auto keys = draw_many(local.sampler, 200'000);
   EXPECT_LT(std::abs(marginal_misfit(keys, local.distribution)), kFar);
   EXPECT_EQ(local.sampler.way(), Way::nothing_here);
   local.rows.set(700, true);
-  local.settle();
+  local.warm_up();
   for (const Key key : draw_many(local.sampler, 1000)) EXPECT_EQ(key, Key{700});
 }
 
-TEST(LocalSamplerTest, All_leaving_from_under_an_index_does_not_hang_it) {
-  Local local(unigram_keys(kKeys));
-  Random weather(2);
-  local.rows.scatter(0.05, weather);
-  local.settle();
-  local.rows.scatter(0, weather);
+TEST(LocalSamplerTest, Drawing_does_not_hang_when_all_indexed_rows_have_left) {
+  LocalSamplerSetup local(unigram_keys(kKeys));
+  Random random(2);
+  local.rows.scatter(0.05, random);
+  local.warm_up();
+  local.rows.scatter(0, random);
   draw_many(local.sampler, 100);
   EXPECT_EQ(local.sampler.way(), Way::nothing_here);
 }
 
-// However few rows are here, and even if they change all the time.
-TEST(LocalSamplerTest, A_draw_costs_few_looks) {
-  Random weather(2);
+// This holds however few rows are local, and even if the set of local rows keeps changing.
+TEST(LocalSamplerTest, A_draw_checks_only_a_few_rows_on_average) {
+  Random random(2);
   for (const double chance : {1.0, 0.5, 0.2, 0.1, 0.05, 0.01, 0.001}) {
     for (const bool changing : {false, true}) {
-      Local local(unigram_keys(kKeys));
-      local.rows.scatter(chance, weather);
-      local.settle();
+      LocalSamplerSetup local(unigram_keys(kKeys));
+      local.rows.scatter(chance, random);
+      local.warm_up();
       local.rows.looked_at = 0;
       for (int i = 0; i < 100; ++i) {
-        if (changing) local.rows.scatter(chance, weather);
+        if (changing) local.rows.scatter(chance, random);
         draw_many(local.sampler, 1000, 1000, 5);
       }
       EXPECT_LT(local.rows.looked_at, 100'000 * (chance < 0.3 ? 14 : 3)) << chance << changing;

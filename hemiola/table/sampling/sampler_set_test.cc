@@ -16,7 +16,7 @@ Sampling two_samplers(const char* rule, uint32_t keys = 20) {
 }
 
 template <class F>
-std::string mistake(F call) {
+std::string error_thrown_by(F call) {
   try {
     call();
   } catch (const Error& error) {
@@ -25,7 +25,8 @@ std::string mistake(F call) {
   return "";
 }
 
-std::vector<Key> stream(const Sampling& sampling, uint32_t worker, uint32_t sampler, uint32_t n) {
+std::vector<Key> drawn_stream(const Sampling& sampling, uint32_t worker, uint32_t sampler,
+                              uint32_t n) {
   RowsForTest rows(1000);
   SamplerSet set(sampling, WorkerId{worker}, rows);
   std::vector<Key> keys(n);
@@ -33,7 +34,7 @@ std::vector<Key> stream(const Sampling& sampling, uint32_t worker, uint32_t samp
   return keys;
 }
 
-TEST(SamplerSetTest, Announcements_are_drawn_piece_by_piece_and_in_any_order) {
+TEST(SamplerSetTest, Announcements_can_be_drawn_in_parts_and_in_any_order) {
   const Sampling sampling = two_samplers("independent", 1000);
   RowsForTest rows(1000);
   SamplerSet set(sampling, WorkerId{0}, rows);
@@ -58,28 +59,28 @@ TEST(SamplerSetTest, Announcements_are_drawn_piece_by_piece_and_in_any_order) {
   EXPECT_EQ(keys, announced);
 }
 
-TEST(SamplerSetTest, No_more_is_drawn_than_was_announced) {
+TEST(SamplerSetTest, Drawing_more_keys_than_were_announced_is_an_error) {
   RowsForTest rows(20);
   const Sampling sampling = two_samplers("local");
   SamplerSet set(sampling, WorkerId{0}, rows);
   const uint32_t ticket = set.prepare(0, 5, kFirst, kLast);
   std::vector<Key> keys(9);
   set.draw(ticket, std::span(keys).first(4));
-  const auto text = [&](uint32_t t, size_t n) {
-    return mistake([&] { set.draw(t, std::span(keys).first(n)); });
+  const auto draw_error = [&](uint32_t t, size_t n) {
+    return error_thrown_by([&] { set.draw(t, std::span(keys).first(n)); });
   };
-  EXPECT_EQ(text(ticket, 2),
+  EXPECT_EQ(draw_error(ticket, 2),
             "a sample of 2 draws from an announcement that has 1 draw left: announce with "
             "prepare_sample() as many as will be drawn");
-  EXPECT_EQ(text(ticket, 1), "");
-  EXPECT_EQ(text(ticket, 1),
+  EXPECT_EQ(draw_error(ticket, 1), "");
+  EXPECT_EQ(draw_error(ticket, 1),
             "a sample of 1 draw from an announcement that has none left: announce with "
             "prepare_sample() as many as will be drawn");
-  EXPECT_NE(text(12345, 1), "");
-  EXPECT_NE(text(0, 1), "");
+  EXPECT_NE(draw_error(12345, 1), "");
+  EXPECT_NE(draw_error(0, 1), "");
 }
 
-TEST(SamplerSetTest, An_old_ticket_is_not_taken_for_the_one_that_has_its_place) {
+TEST(SamplerSetTest, An_old_ticket_is_rejected_after_its_slot_is_reused) {
   RowsForTest rows(20);
   const Sampling sampling = two_samplers("local");
   SamplerSet set(sampling, WorkerId{0}, rows);
@@ -87,53 +88,53 @@ TEST(SamplerSetTest, An_old_ticket_is_not_taken_for_the_one_that_has_its_place) 
   const uint32_t old = set.prepare(0, 1, kFirst, kLast);
   set.draw(old, {&key, 1});
   for (int i = 0; i < 4000; ++i) {
-    const uint32_t young = set.prepare(1, 1, kFirst, kLast);
-    EXPECT_NE(mistake([&] { set.draw(old, {&key, 1}); }), "");
-    set.draw(young, {&key, 1});
+    const uint32_t newer = set.prepare(1, 1, kFirst, kLast);
+    EXPECT_NE(error_thrown_by([&] { set.draw(old, {&key, 1}); }), "");
+    set.draw(newer, {&key, 1});
   }
 }
 
-TEST(SamplerSetTest, Nothing_may_be_announced_and_nothing_drawn) {
+TEST(SamplerSetTest, An_announcement_of_zero_keys_is_valid_and_does_not_stay_open) {
   RowsForTest rows(20);
   const Sampling sampling = two_samplers("independent");
   SamplerSet set(sampling, WorkerId{0}, rows);
-  const uint32_t nothing = set.prepare(0, 0, kFirst, kLast);
-  set.draw(nothing, {});
+  const uint32_t empty_ticket = set.prepare(0, 0, kFirst, kLast);
+  set.draw(empty_ticket, {});
   EXPECT_EQ(set.open(), 0U);
   Key key;
   const uint32_t one = set.prepare(0, 1, kFirst, kLast);
-  EXPECT_NE(mistake([&] { set.draw(nothing, {&key, 1}); }), "");
+  EXPECT_NE(error_thrown_by([&] { set.draw(empty_ticket, {&key, 1}); }), "");
   set.draw(one, {&key, 1});
 }
 
-TEST(SamplerSetTest, A_sampler_that_is_not_there_is_named) {
+TEST(SamplerSetTest, The_error_for_an_unknown_sampler_gives_its_number) {
   RowsForTest rows(20);
   const Sampling sampling = two_samplers("independent"), none;
   SamplerSet set(sampling, WorkerId{0}, rows), empty(none, WorkerId{0}, rows);
-  EXPECT_EQ(mistake([&] { set.prepare(2, 1, kFirst, kLast); }),
+  EXPECT_EQ(error_thrown_by([&] { set.prepare(2, 1, kFirst, kLast); }),
             "there is no sampler number 2: this job has 2");
-  EXPECT_EQ(mistake([&] { empty.prepare(0, 1, kFirst, kLast); }),
+  EXPECT_EQ(error_thrown_by([&] { empty.prepare(0, 1, kFirst, kLast); }),
             "there is no sampler number 0: this job has 0");
 }
 
-TEST(SamplerSetTest, Announcements_that_nobody_draws_are_refused_at_last) {
+TEST(SamplerSetTest, The_number_of_open_announcements_is_limited) {
   RowsForTest rows(20);
   const Sampling sampling = two_samplers("local");
   SamplerSet set(sampling, WorkerId{0}, rows);
   for (uint32_t i = 0; i < SamplerSet::kOpenMax; ++i) set.prepare(0, 1, kFirst, kLast);
-  EXPECT_EQ(mistake([&] { set.prepare(0, 1, kFirst, kLast); }),
+  EXPECT_EQ(error_thrown_by([&] { set.prepare(0, 1, kFirst, kLast); }),
             "more than 1048576 announcements of samples are open: draw each to its end");
 }
 
-TEST(SamplerSetTest, The_same_seed_and_worker_draw_the_same) {
+TEST(SamplerSetTest, The_same_seed_and_worker_give_the_same_keys) {
   const Sampling sampling = two_samplers("pool(3, 20)");
-  EXPECT_EQ(stream(sampling, 4, 1, 1000), stream(sampling, 4, 1, 1000));
+  EXPECT_EQ(drawn_stream(sampling, 4, 1, 1000), drawn_stream(sampling, 4, 1, 1000));
   Sampling other = sampling;
   other.seed = 2;
-  EXPECT_NE(stream(sampling, 4, 1, 1000), stream(other, 4, 1, 1000));
+  EXPECT_NE(drawn_stream(sampling, 4, 1, 1000), drawn_stream(other, 4, 1, 1000));
 }
 
-TEST(SamplerSetTest, A_pass_that_is_begun_again_draws_what_it_drew_whatever_was_before) {
+TEST(SamplerSetTest, A_restarted_pass_draws_the_same_keys_regardless_of_earlier_draws) {
   for (const char* rule : {"independent", "pool(3, 20)"}) {
     const Sampling sampling = two_samplers(rule, 1000);
     const auto drawn = [&](uint32_t before, uint32_t pass) {
@@ -151,7 +152,7 @@ TEST(SamplerSetTest, A_pass_that_is_begun_again_draws_what_it_drew_whatever_was_
   }
 }
 
-TEST(SamplerSetTest, What_was_announced_before_a_pass_is_drawn_in_it) {
+TEST(SamplerSetTest, An_announcement_stays_open_when_a_new_pass_begins) {
   const Sampling sampling = two_samplers("independent", 1000);
   RowsForTest rows(1000);
   SamplerSet set(sampling, WorkerId{0}, rows);
@@ -163,14 +164,14 @@ TEST(SamplerSetTest, What_was_announced_before_a_pass_is_drawn_in_it) {
   EXPECT_EQ(set.open(), 0u);
 }
 
-TEST(SamplerSetTest, Streams_of_two_workers_or_samplers_have_nothing_to_do_with_each_other) {
+TEST(SamplerSetTest, The_streams_of_different_workers_or_samplers_are_independent) {
   Sampling sampling = two_samplers("independent");
   sampling.sources[1] = sampling.sources[0];
   const Distribution& distribution = *sampling.sources[0].distribution;
   constexpr uint32_t kDraws = 200'000;
-  const auto all = {stream(sampling, 0, 0, kDraws), stream(sampling, 0, 1, kDraws),
-                    stream(sampling, 1, 0, kDraws), stream(sampling, 1, 1, kDraws),
-                    stream(sampling, 2, 0, kDraws)};
+  const auto all = {drawn_stream(sampling, 0, 0, kDraws), drawn_stream(sampling, 0, 1, kDraws),
+                    drawn_stream(sampling, 1, 0, kDraws), drawn_stream(sampling, 1, 1, kDraws),
+                    drawn_stream(sampling, 2, 0, kDraws)};
   for (const auto& a : all) {
     for (const auto& b : all) {
       if (&a == &b) continue;
@@ -182,16 +183,16 @@ TEST(SamplerSetTest, Streams_of_two_workers_or_samplers_have_nothing_to_do_with_
       }
     }
   }
-  // The test must notice a generator that workers share, and seeds that are alike.
+  // As a negative control, the check must detect identical streams, which equal seeds would give.
   const auto& one = *all.begin();
   EXPECT_GT(pair_misfit(one, one, distribution), 10 * kFar);
 }
 
-class AlonePort final : public WorkerPort {
+class SoleWorkerPort final : public WorkerPort {
  public:
   WorkerId worker() const override { return WorkerId{0}; }
-  void post(Call&) override { FAIL() << "a worker alone needs nobody"; }
-  void wait(Call&) override { FAIL() << "a worker alone waits for nobody"; }
+  void post(Call&) override { FAIL() << "the only worker must not post a call"; }
+  void wait(Call&) override { FAIL() << "the only worker must not wait for a call"; }
   Instant now() override { return {}; }
   void spend(Duration) override {}
   void sleep(Duration) override {}
@@ -203,7 +204,7 @@ TEST(SamplerSetTest, A_client_draws_from_the_samplers_of_its_tables) {
   table.staleness = parse_staleness("bsp");
   for (const char* rule : {"independent", "pool(4, 50)", "postponed", "local"}) {
     TableSet tables({{table}, two_samplers(rule)}, {NodeId{0}, 1, 1});
-    AlonePort port;
+    SoleWorkerPort port;
     Client client(tables, port);
     std::vector<Key> keys;
     for (int i = 0; i < 100; ++i) {

@@ -1,4 +1,4 @@
-// What all rules have in common, and what they do when every row is here.
+// Tests the properties that the sampling rules share, and their behaviour when every row is local.
 #include "hemiola/table/sampling/sampler.h"
 
 #include <gtest/gtest.h>
@@ -14,7 +14,7 @@ const std::vector<SamplerSpec>& specs() {
   return all;
 }
 
-TEST(SamplerTest, Where_all_is_here_draws_are_independent_and_nothing_is_stored) {
+TEST(SamplerTest, When_all_rows_are_local_draws_follow_the_distribution_without_preparation) {
   for (const char* rule : {"independent", "postponed", "local"}) {
     for (const SamplerSpec& spec : specs()) {
       const Distribution distribution(spec);
@@ -38,12 +38,12 @@ TEST(SamplerTest, Frequencies_are_those_of_the_distribution_while_rows_come_and_
     for (const SamplerSpec& spec : specs()) {
       const Distribution distribution(spec);
       RowsForTest rows(1000);
-      Random weather(3);
+      Random random(3);
       const SamplingRule parsed = parse_sampling(rule);
       const auto sampler = make_sampler(parsed, kTable, distribution, 8, rows);
       std::vector<Key> keys;
       for (int i = 0; i < 100; ++i) {
-        rows.scatter(0.01 * i, weather);
+        rows.scatter(0.01 * i, random);
         const auto more = draw_many(*sampler, 8000, 160);
         keys.insert(keys.end(), more.begin(), more.end());
       }
@@ -54,7 +54,7 @@ TEST(SamplerTest, Frequencies_are_those_of_the_distribution_while_rows_come_and_
   }
 }
 
-TEST(SamplerTest, The_test_of_frequencies_notices_that_draws_are_local_only) {
+TEST(SamplerTest, The_frequency_check_detects_draws_that_are_restricted_to_local_rows) {
   const Distribution distribution(specs()[0]);
   RowsForTest rows(1000);
   for (uint32_t k = 0; k < 1000; k += 20) rows.set(k, false);
@@ -62,14 +62,14 @@ TEST(SamplerTest, The_test_of_frequencies_notices_that_draws_are_local_only) {
   EXPECT_GT(marginal_misfit(draw_many(*sampler, 500'000), distribution), 10 * kFar);
 }
 
-TEST(SamplerTest, The_test_of_frequencies_notices_draws_that_were_used_again) {
+TEST(SamplerTest, The_frequency_check_detects_reused_draws) {
   const Distribution distribution(specs()[0]);
   RowsForTest rows(1000);
   const auto sampler = make_sampler(parse_sampling("pool(16, 250)"), kTable, distribution, 8, rows);
   EXPECT_GT(marginal_misfit(draw_many(*sampler, 800'000), distribution), 10 * kFar);
 }
 
-TEST(SamplerTest, Independent_draws_say_nothing_of_the_next_one) {
+TEST(SamplerTest, Successive_draws_are_independent_under_the_default_rule) {
   const Distribution distribution(unigram_keys(20));
   RowsForTest rows(20);
   rows.set(5, false);
@@ -80,7 +80,7 @@ TEST(SamplerTest, Independent_draws_say_nothing_of_the_next_one) {
   }
 }
 
-TEST(SamplerTest, The_test_of_pairs_notices_a_pool) {
+TEST(SamplerTest, The_independence_check_detects_the_reuse_of_a_pool) {
   const Distribution distribution(unigram_keys(20));
   RowsForTest rows(20);
   const auto pool = make_sampler(parse_sampling("pool(100, 25)"), kTable, distribution, 9, rows);

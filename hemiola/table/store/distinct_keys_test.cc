@@ -9,7 +9,7 @@
 namespace hemiola::table {
 namespace {
 
-TEST(DistinctKeys, Lists_each_key_once_in_order_also_when_lists_come_again) {
+TEST(DistinctKeys, Lists_each_key_once_in_order_even_when_an_input_is_repeated) {
   DistinctKeys distinct;
   Random choice(1);
   for (int round = 0; round < 200; ++round) {

@@ -47,7 +47,7 @@ TEST(RowStore, Owned_rows_start_with_their_initial_values_and_never_move) {
   }
 }
 
-TEST(RowStore, Looking_creates_no_row_and_a_later_push_finds_one_that_another_has_created) {
+TEST(RowStore, A_lookup_creates_no_row_and_a_finder_later_sees_rows_that_another_created) {
   const TableSpec spec = spec_with_rows(0);
   RowStore store(spec);
   own_even_partitions(store);
